@@ -1,5 +1,5 @@
 /** Whether a function needs cache of its own. Pure. */
-import { aimedSlowdown, DEFAULT_CONFIDENCE, DEFAULT_MAX_SLOWDOWN, quantileCurve } from './choose-ways.ts';
+import { DEFAULT_CONFIDENCE, DEFAULT_MAX_SLOWDOWN, quantileCurve } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
 /**
@@ -8,12 +8,11 @@ import type { Prediction } from './types.ts';
  * @param prediction from profiles that see the cache
  */
 export function gainsFromCache(
-  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles' | 'calibration'>,
+  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles'>,
   options: { readonly maxSlowdown?: number; readonly confidence?: number } = {},
 ): boolean {
   const isSure = prediction.quantiles.length > 0 || prediction.mode === 'BENCHMARKED';
   if (prediction.mode === 'INOP' || !isSure) return true;
   const [oneWay] = quantileCurve(prediction, options.confidence ?? DEFAULT_CONFIDENCE);
-  const aimed = aimedSlowdown(options.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN, prediction);
-  return oneWay === undefined || oneWay > aimed;
+  return oneWay === undefined || oneWay > (options.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN);
 }

@@ -61,7 +61,10 @@ export interface Prediction {
   readonly slowdown: readonly number[];
   /** From the lowest level to the highest; empty where a method knows no uncertainty. */
   readonly quantiles: readonly Quantile[];
-  /** What the quantiles were read off; null or absent where a method knows no uncertainty. */
+  /**
+   * What the quantiles were read off, at the likeliest price of a miss; null or absent where a method knows no
+   * uncertainty.
+   */
   readonly tail?: SlowdownTail | null;
   /** Expected seconds with the full cache; null when unknown. */
   readonly fullCacheSeconds: number | null;

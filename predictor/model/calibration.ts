@@ -6,10 +6,13 @@
  */
 import type { CacheGeometry, Calibration, MeasuredCurve, Prediction, Predictor } from '../types.ts';
 import { KnownCurve } from './known-curve.ts';
+import { widened } from './widen.ts';
 
 /** Of the logarithm of the price, before there are runs: it may be any within two orders of magnitude. */
 const SPREAD = 1.2;
-/** Prices are tried in steps of a tenth of that, up to three to either side. */
+/** What no runs take away of it: which misses are cheap differs along a curve, and from size to size. */
+const LEAST_SPREAD = 0.25;
+/** Prices are tried in steps of a tenth of `SPREAD`, up to three to either side. */
 const TRIED = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
 /** By how much, as a share of its time, a run differs from the next; and more runs don't average all of it out. */
 const NOISE = 0.01;
@@ -44,7 +47,10 @@ export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGe
   return { price: Math.exp(centre), aim: Math.exp(-CAUTION * spread), runs };
 }
 
-/** By curves as they are to be expected on the machine that is asked about, rather than as they were simulated. */
+/**
+ * By curves as they are to be expected on the machine that is asked about, rather than as they were simulated. The band
+ * is as much wider as the price is in doubt.
+ */
 export function predictOnMachine(
   predictor: Pick<Predictor, 'predict'>,
   known: readonly MeasuredCurve[],
@@ -53,10 +59,15 @@ export function predictOnMachine(
 ): Prediction {
   const calibration = calibrationOf(known, geometry);
   if (calibration === null) return predictor.predict(known, inputSize, geometry);
-  const { price } = calibration;
+  const { price, aim } = calibration;
   const expected = known.map((curve) => (isSimulated(curve) ? repriced(curve, geometry, price) : curve));
   const prediction = predictor.predict(expected, inputSize, geometry);
-  return prediction.mode === 'INOP' ? prediction : { ...prediction, calibration };
+  if (prediction.mode === 'INOP') return prediction;
+  const own = known.filter((curve) => curve.inputSize === inputSize);
+  const isTimed = own.some((curve) => isHeld(curve, geometry)) && !own.some(isSimulated);
+  if (isTimed) return { ...prediction, calibration };
+  const spread = Math.hypot(Math.log(aim) / CAUTION, LEAST_SPREAD);
+  return { ...prediction, quantiles: widened(prediction, spread), calibration };
 }
 
 /** So many times as much lost by the lack of cache, or won by more of it. */

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { chooseWays } from '../../../../predictor/choose-ways.ts';
+import { chooseWays, quantileCurve } from '../../../../predictor/choose-ways.ts';
 import { calibrationOf, predictOnMachine } from '../../../../predictor/model/calibration.ts';
+import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
 import type { MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
 import { curveOf, GEOMETRY } from './fixtures.ts';
 
@@ -77,4 +78,27 @@ describe('calibration', () => {
     assert.ok(choose(ran(0.1, [1, 16])).ways < 5, 'the program reads on, and misses cost next to nothing');
     assert.equal(choose(ran(4, [1, 16])).ways, 16);
   });
+});
+
+test('the band is as wide as the price of a miss is in doubt', async () => {
+  await using model = await NeuralModel.open();
+  const holds = (price: number, ...runs: MeasuredCurve[]): boolean => {
+    const prediction = model.predict([simulated, ...runs], 100, GEOMETRY);
+    const [low = 0, high = 0] = [0.05, 0.95].map((level) => quantileCurve(prediction, level)[3]);
+    const truth = 1 + price * (levelAt(4) - 1);
+    return low <= truth && truth <= high;
+  };
+  const prices = [0.05, 0.2, 1, 4, 20];
+  assert.deepEqual(
+    prices.filter((price) => holds(price)),
+    [0.2, 1, 4],
+  );
+  assert.deepEqual(
+    prices.filter((price) => holds(price, ran(4, [1, 16]))),
+    [4],
+  );
+
+  const timed = ran(4, [1, 4, 16], { inputSize: 200, profiler: 'resctrl', origin: 'benchmark' });
+  const { quantiles } = model.predict([simulated, timed], 200, GEOMETRY);
+  assert.equal(new Set(quantiles.map(({ slowdown }) => slowdown[3])).size, 1, 'what was timed is a fact');
 });
