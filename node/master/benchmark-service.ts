@@ -116,23 +116,28 @@ export class BenchmarkService {
   }
 
   async #measureBy(start: Course): Promise<Outcome<Answer<Profile>, Failure>> {
-    // Not part of the profile: it pays for cold disks and compiled caches, and shows that the program works.
-    const alone = await this.#measure(start, null);
-    if (!alone.ok) return alone;
-    const { seconds, pages } = alone.value;
-    const course = shorten({ ...start, alone: seconds, pages });
+    const tried = await this.#tryAlone(start);
+    if (!tried.ok) return tried;
+    const course = shorten(tried.value);
     const curve = await this.#curve(course);
     if (!curve.ok) return curve;
-    const smaller = curve.value.beyond === null ? null : this.#halved(course);
-    const half = smaller && (await this.#curve(smaller));
+    const halved = curve.value.beyond === null ? null : this.#halved(course);
+    const smaller = halved && (await this.#tryAlone(halved));
+    const half = smaller?.ok ? await this.#curve(smaller.value) : smaller;
     // Whoever hangs up wants none of it.
     if (course.signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
     const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
     const kept = await this.#keep(course, curve.value, note);
     // What the client asked for is there, whatever becomes of the rest.
-    if (kept.ok && smaller && half?.ok) await this.#keepHalf(smaller, half.value);
+    if (kept.ok && smaller?.ok && half?.ok) await this.#keepHalf(smaller.value, half.value);
     if (kept.ok && TRAITS[course.profiler].simulates) await this.#calibrate(course);
     return succeed(kept);
+  }
+
+  /** No point of the profile: it pays for cold disks and compiled caches, shows that the program works, and its footprint. */
+  async #tryAlone(course: Course): Promise<Outcome<Course, Failure>> {
+    const alone = await this.#measure(course, null);
+    return alone.ok ? succeed({ ...course, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
   }
 
   /**
@@ -164,7 +169,7 @@ export class BenchmarkService {
     const { request } = course;
     const inputSize = halfOf(request);
     if (inputSize === null || request.executions === 1) return null;
-    const half = { ...course, request: { ...request, inputSize, executions: 1 }, pages: null };
+    const half = { ...course, request: { ...request, inputSize, executions: 1 } };
     return this.#isMeasured(half) ? null : half;
   }
 
@@ -176,11 +181,9 @@ export class BenchmarkService {
       .some((known) => known.inputSize === request.inputSize && PROFILERS.indexOf(known.profiler) <= rank);
   }
 
-  async #keepHalf(course: Course, { points, beyond, census }: Curve): Promise<void> {
+  async #keepHalf(course: Course, curve: Curve): Promise<void> {
     // Somebody may have measured that size meanwhile.
-    if (beyond === null || this.#isMeasured(course)) return;
-    // Traffic is misses in the time of the program by itself, which was not taken at this size.
-    await this.#keep(course, { points: withoutBandwidth(points), beyond: withoutBandwidth(beyond), census });
+    if (curve.beyond !== null && !this.#isMeasured(course)) await this.#keep(course, curve);
   }
 
   async #curve(course: Course): Promise<Outcome<Curve, Failure>> {

@@ -157,7 +157,7 @@ describe('a master with nothing else to do', () => {
     run('r1', { inputSize: 1000 });
     await pass();
     await work();
-    assert.deepEqual(sizes(), [1000, 1000, 500]);
+    assert.deepEqual(sizes(), [1000, 1000, 500, 500]);
     assert.deepEqual(
       tables.profiles(TASK.id).map(({ inputSize }) => inputSize),
       [100, 1000, 500],

@@ -317,12 +317,15 @@ test('the pages that the program got by itself stand in the profile of that size
   for (const isKept of [true, false]) {
     const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] }, isKept);
     bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
-    bench.carryOut = (measure) => ({ ...tellCurve(measure), pages: measure === null ? 300 : 9000 });
+    bench.carryOut = (measure, size) => ({
+      ...tellCurve(measure),
+      pages: measure === null ? 30 * size : 9000,
+    });
     const answer = await bench.benchmark({ inputSize: 10 });
     assert.ok(answer.ok);
     const profiles = bench.state.tables.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
     assert.deepEqual(new Map(profiles as [number, number][]).get(10), isKept ? 300 : undefined);
-    assert.equal(new Map(profiles as [number, number][]).get(5), undefined);
+    assert.equal(new Map(profiles as [number, number][]).get(5), isKept ? 150 : undefined);
   }
 });
 
@@ -395,18 +398,11 @@ describe('half the input size', () => {
     const answer = await bench.benchmark({ inputSize: 701 });
     assert.ok(answer.ok, message(answer));
     assert.deepEqual([answer.value.inputSize, answer.value.note], [701, null]);
-    assert.deepEqual(bench.sizes, [701, 701, 350]);
-    assert.deepEqual(bench.measured, [null, 20, 20]);
+    assert.deepEqual(bench.sizes, [701, 701, 350, 350]);
+    assert.deepEqual(bench.measured, [null, 20, null, 20]);
     const [asked, half] = bench.state.tables.profiles(TASK.id);
     assert.deepEqual(asked, answer.value);
-    // How long it takes by itself is not known at this size, so neither is its traffic.
-    const points = CURVE.map(({ ways, seconds }) => ({ ways, seconds: [seconds] }));
-    assert.deepEqual(half, {
-      ...answer.value,
-      inputSize: 350,
-      points: points.slice(0, 20),
-      beyond: points.slice(20),
-    });
+    assert.deepEqual(half, { ...answer.value, inputSize: 350 });
   });
 
   test('is left out where only one execution was allowed, or it took several to know the curve', async () => {
@@ -415,7 +411,7 @@ describe('half the input size', () => {
     assert.deepEqual(one.sizes, [5, 5]);
     const two = setUp();
     assert.ok((await two.benchmark({ executions: 2 })).ok);
-    assert.deepEqual(two.sizes, [5, 5, 2]);
+    assert.deepEqual(two.sizes, [5, 5, 2, 2]);
     const several = new Bench();
     assert.ok((await several.benchmark()).ok);
     assert.deepEqual(new Set(several.sizes), new Set([5]));
