@@ -5,6 +5,7 @@
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { type FunctionKey, keyOfFunction, nameOfFunction } from '../state/task-versions.ts';
+import { Tally } from './tally.ts';
 
 export interface FunctionLimitsDependencies {
   readonly tables: {
@@ -15,11 +16,9 @@ export interface FunctionLimitsDependencies {
 
 export class FunctionLimits {
   readonly #tables: FunctionLimitsDependencies['tables'];
-  readonly #running = new Map<FunctionKey, number>();
+  readonly #running = new Tally<FunctionKey>();
   /** By the rows of tasks, which are replaced and never changed: each run asks several times. */
   readonly #keys = new WeakMap<object, FunctionKey>();
-  /** Which run counts for which. */
-  readonly #held = new Map<string, FunctionKey>();
 
   constructor({ tables }: FunctionLimitsDependencies) {
     this.#tables = tables;
@@ -28,17 +27,11 @@ export class FunctionLimits {
   /** From now on a run has its place, or is about to. */
   hold({ id, taskId }: Pick<RunSpec, 'id' | 'taskId'>): void {
     const key = this.#keyOf(taskId);
-    if (key === null || this.#held.has(id)) return;
-    this.#held.set(id, key);
-    this.#running.set(key, this.#count(key) + 1);
+    if (key !== null) this.#running.hold(id, key);
   }
 
   release(runId: string): void {
-    const key = this.#held.get(runId);
-    if (key === undefined) return;
-    this.#held.delete(runId);
-    if (this.#count(key) > 1) this.#running.set(key, this.#count(key) - 1);
-    else this.#running.delete(key);
+    this.#running.release(runId);
   }
 
   /** The function of a run, if it has a limit. */
@@ -48,18 +41,14 @@ export class FunctionLimits {
   }
 
   isFull(key: FunctionKey): boolean {
-    return this.#count(key) >= (this.#tables.maxRunning(key) ?? Number.POSITIVE_INFINITY);
+    return this.#running.of(key) >= (this.#tables.maxRunning(key) ?? Number.POSITIVE_INFINITY);
   }
 
   /** Why no run like this may start now, whatever is free; null: it may. */
   obstacle(spec: Pick<RunSpec, 'taskId'>): string | null {
     const key = this.limited(spec);
     if (key === null || !this.isFull(key)) return null;
-    return `${this.#count(key)} of ${this.#tables.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;
-  }
-
-  #count(key: FunctionKey): number {
-    return this.#running.get(key) ?? 0;
+    return `${this.#running.of(key)} of ${this.#tables.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;
   }
 
   #keyOf(taskId: string): FunctionKey | null {

@@ -6,19 +6,12 @@ import { formatBytes } from '../format.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Placement } from '../state/lent-ways.ts';
 import { type DomainOffer, keyOf } from './offers.ts';
+import { Tally } from './tally.ts';
 
 /** Of a machine's memory; the rest is its system's and the node's own. */
 const LENDABLE = 0.9;
 
 type Asking = Pick<RunSpec, 'needs'>;
-
-/** What one run keeps from others. */
-interface Held {
-  readonly node: NodeId;
-  readonly domain: string;
-  readonly memoryBytes: number;
-  readonly moreCpus: number;
-}
 
 export interface KeptRoomDependencies {
   readonly board: Pick<CapacityBoard, 'get'>;
@@ -26,10 +19,9 @@ export interface KeptRoomDependencies {
 
 export class KeptRoom {
   readonly #board: KeptRoomDependencies['board'];
-  readonly #held = new Map<string, Held>();
-  readonly #memoryBytes = new Map<NodeId, number>();
+  readonly #memoryBytes = new Tally<NodeId>();
   /** Beyond one for each run, by domain. */
-  readonly #moreCpus = new Map<string, number>();
+  readonly #moreCpus = new Tally<string>();
 
   constructor({ board }: KeptRoomDependencies) {
     this.#board = board;
@@ -37,24 +29,20 @@ export class KeptRoom {
 
   /** From now on a run has its place, or is about to. */
   hold({ id, needs }: Pick<RunSpec, 'id' | 'needs'>, placement: Omit<Placement, 'ways'>): void {
-    this.release(id);
     if (needs === undefined) return;
     const { memoryBytes = 0, cpus = 1 } = needs;
-    const held = { node: placement.node, domain: keyOf(placement), memoryBytes, moreCpus: cpus - 1 };
-    this.#held.set(id, held);
-    this.#count(held, 1);
+    this.#memoryBytes.hold(id, placement.node, memoryBytes);
+    this.#moreCpus.hold(id, keyOf(placement), cpus - 1);
   }
 
   release(runId: string): void {
-    const held = this.#held.get(runId);
-    if (held === undefined) return;
-    this.#held.delete(runId);
-    this.#count(held, -1);
+    this.#memoryBytes.release(runId);
+    this.#moreCpus.release(runId);
   }
 
   /** Whether the run finds there, beside ways, what it needs. */
   hasRoom({ needs }: Asking, offer: DomainOffer): boolean {
-    if (needs === undefined && this.#moreCpus.size === 0) return true;
+    if (needs === undefined && this.#moreCpus.isEmpty) return true;
     const { memoryBytes = 0, cpus = 1 } = needs ?? {};
     if (this.freeCpus(offer) < cpus) return false;
     return (
@@ -69,12 +57,12 @@ export class KeptRoom {
   }
 
   freeCpus(offer: Pick<DomainOffer, 'node' | 'domain' | 'freeCpus'>): number {
-    return Math.max(0, offer.freeCpus - (this.#moreCpus.get(keyOf(offer)) ?? 0));
+    return Math.max(0, offer.freeCpus - this.#moreCpus.of(keyOf(offer)));
   }
 
   /** Of the memory that can be kept for runs. */
   freeBytes(node: NodeId): number {
-    return Math.max(0, this.#lendableBytes(node) - (this.#memoryBytes.get(node) ?? 0));
+    return Math.max(0, this.#lendableBytes(node) - this.#memoryBytes.of(node));
   }
 
   /** For one run. */
@@ -86,17 +74,6 @@ export class KeptRoom {
   #lendableBytes(node: NodeId): number {
     return Math.floor((this.#board.get(node)?.notice.memoryBytes ?? 0) * LENDABLE);
   }
-
-  #count({ node, domain, memoryBytes, moreCpus }: Held, by: 1 | -1): void {
-    add(this.#memoryBytes, node, by * memoryBytes);
-    add(this.#moreCpus, domain, by * moreCpus);
-  }
-}
-
-function add<K>(counts: Map<K, number>, key: K, by: number): void {
-  const count = (counts.get(key) ?? 0) + by;
-  if (count === 0) counts.delete(key);
-  else counts.set(key, count);
 }
 
 /** As in "it needs …". */
