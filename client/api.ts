@@ -1017,6 +1017,19 @@ export type RunDetail = {
     turn_in_seconds: number | null;
   } | null;
   ways_reason: string | null;
+  node_reason: string | null;
+  receipt: {
+    /** What its program would have taken alone with the whole cache. */
+    alone_seconds: number;
+    /** The lower end of the band from 5 to 95 %. */
+    alone_least_seconds: number;
+    /** Its upper end. */
+    alone_most_seconds: number;
+    /** What it took beyond `alone_seconds`. */
+    sharing_cost_seconds: number;
+    /** How much cache it had. */
+    basis: string;
+  } | null;
   race: {
     /** Of the second attempt, which has a record of its own. */
     run_id: string;

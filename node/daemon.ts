@@ -27,6 +27,7 @@ import { DEFAULT_POOL_LIMITS } from './llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, type Emulate } from './llc/choose-partitions.ts';
 import { discoverTopology } from './llc/topology.ts';
 import { Master } from './master/master.ts';
+import { USUAL_INTERPRETERS } from './master/submission.ts';
 import { CapacityBoard } from './membership/capacity-board.ts';
 import { loadIdentity } from './membership/cluster-identity.ts';
 import { Discovery } from './membership/discovery.ts';
@@ -73,6 +74,7 @@ import { BlobKeeper } from './store/blob-keeper.ts';
 import { PushIntake } from './store/push-intake.ts';
 import type { OtlpTracing } from './tracing/otlp-tracing.ts';
 import { VERSION } from './version.ts';
+import { Interpreters } from './worker/interpreters.ts';
 import { chooseRunAs } from './worker/isolation/run-user.ts';
 import { readMachine } from './worker/machine.ts';
 import { ProcessLauncher, type ProcessLauncherOptions } from './worker/process-launcher.ts';
@@ -403,6 +405,10 @@ async function startParts(
       localUser: (socket) => callers.trusted(socket),
     },
   );
+  const interpreters = new Interpreters(
+    { names: USUAL_INTERPRETERS, searchPath: options.searchPath },
+    { clock },
+  );
   const self = new SelfDescription(
     { ...identity, labels: config.label, memoryLimit: config.memoryLimit },
     {
@@ -411,6 +417,7 @@ async function startParts(
       topology,
       worker,
       profilers,
+      interpreters,
       host,
       modelKeeper,
       seat,
@@ -460,6 +467,8 @@ async function startParts(
   }
   // After the partitions: whether they hold decides what can be measured by them.
   await profilers.start();
+  await interpreters.start();
+  stack.defer(() => interpreters.stop());
   // Nobody listens for this node yet, so whoever answers with its key where it was last is another process.
   const known = await loadIdentity(store);
   const twin = await mesh.findTwin(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);

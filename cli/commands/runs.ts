@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
 import { describeRace } from '../../node/rest/race-words.ts';
+import { describeReceipt } from '../../node/rest/receipt-words.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
@@ -77,6 +78,7 @@ function describe(run: RunDetail): readonly Pair[] {
     ['command', run.command],
     ['input size', String(run.input_size)],
     ['node', run.node === null ? 'none yet' : `${run.node}, LLC domain ${run.domain}`],
+    ...(run.node_reason ? [['why there', run.node_reason] as const] : []),
     ['ways', describeWays(run)],
     ['attempts', String(run.attempts)],
     ...(run.waits === null ? [] : [['waits', describeWait(run.waits)] as const]),
@@ -105,6 +107,8 @@ function describe(run: RunDetail): readonly Pair[] {
   if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
   if (run.spread) pairs.push(['spread', 'over the nodes that have room']);
   if (run.ways_reason) pairs.push(['in words', run.ways_reason]);
+  const receipt = run.receipt && describeReceipt(run.receipt);
+  if (receipt) pairs.push(['alone', receipt.alone], ['sharing cost', receipt.cost]);
   if (result?.enforcement_reason) pairs.push(['enforcement', result.enforcement_reason]);
   if (result?.cache_use) pairs.push(...describeCacheUse(result.cache_use));
   if (result?.bandwidth_percent) pairs.push(['bandwidth limit', `${result.bandwidth_percent} %`]);

@@ -18,6 +18,7 @@ import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { chooseInstrument, type InstrumentChoice, SIMULATED_UNASKED_S } from './instrument-choice.ts';
 import { isKnownToAll } from './known-to-all.ts';
+import { programOf } from './misfits.ts';
 import type { DomainOffer } from './offers.ts';
 import { type Propose, unavailable } from './propose.ts';
 import { type Failure, judge, pointOf, type Reading } from './readings.ts';
@@ -91,7 +92,7 @@ export class BenchmarkService {
     const profilersOf = (node: string): readonly string[] =>
       (board.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
     for (;;) {
-      const choice = chooseInstrument(request.profiler, request.command, this.#domains(), profilersOf);
+      const choice = chooseInstrument(request.profiler, request.command, this.#domains(request), profilersOf);
       if (!choice.ok) return choice;
       const note = choice.value.note ?? ([...failed.values()].join('; ') || null);
       const outcome = await this.#measureBy({
@@ -108,11 +109,15 @@ export class BenchmarkService {
     }
   }
 
-  /** Of nodes that take runs; where none does, a measurement waits anywhere. */
-  #domains(): readonly DomainOffer[] {
-    const all = this.#deps.domains();
+  /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
+  #domains(request: BenchmarkRequest): readonly DomainOffer[] {
+    const { domains, board } = this.#deps;
+    const all = domains();
     const open = all.filter(({ takesRuns }) => takesRuns !== false);
-    return open.length > 0 ? open : all;
+    const able = open.filter(
+      ({ node }) => !board.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
+    );
+    return [able, open].find(({ length }) => length > 0) ?? all;
   }
 
   async #measureBy(start: Course): Promise<Outcome<Answer<Profile>, Failure>> {
@@ -232,7 +237,7 @@ export class BenchmarkService {
     const isClosed = this.#deps
       .domains()
       .some((each) => each.node === domain.node && each.takesRuns === false);
-    if (isClosed && this.#domains().every(({ node }) => node !== domain.node))
+    if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
       return fail({ kind: 'request', ...GONE });
     const admitted = await this.#deps.runs.measure(request, {
       ways: simulates ? 1 : (measure?.ways ?? domain.ways),

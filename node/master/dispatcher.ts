@@ -17,10 +17,10 @@ import type { Mesh } from '../mesh/types.ts';
 import type { Clock, Logger } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
+import { neededBandwidth } from './bandwidth.ts';
 import { leastWays } from './offers.ts';
 import type { Propose } from './propose.ts';
 import type { Vault } from './vault.ts';
-import { neededBandwidth } from './way-planner.ts';
 
 /** A worker may have to fetch the task's file before it answers. */
 const DISPATCH_TIMEOUT_MS = 60_000;

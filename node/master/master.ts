@@ -164,10 +164,10 @@ export class Master {
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
     this.#backgroundProfiler = new BackgroundProfiler(options, forBenchmarks);
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
-    const keepsCancelled = (): boolean => isKnownToAll('keepsCancelled', dependencies);
     this.#reportDesk = new ReportDesk({
       ...dependencies,
-      ...{ propose, replicate, mayMove, keepsCancelled },
+      ...{ propose, replicate, mayMove },
+      isKnownToAll: (what) => isKnownToAll(what, dependencies),
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     this.#stragglers = new Stragglers({ ...dependencies, scheduler: this.scheduler, vault });

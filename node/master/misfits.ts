@@ -1,10 +1,13 @@
 /**
- * Nodes that could not start what others may: an interpreter is missing there, or no process can be made. That is no
- * fault of a run, which goes elsewhere; and the next runs of the same program don't try there first for a while.
+ * Nodes that can't start what others may: they say that an interpreter is missing there, or a run has found out that its
+ * program is, or that no process can be made. That is no fault of a run, which goes elsewhere; and the next runs of the
+ * same program don't try there first for a while.
  */
-import type { Run } from '../../protocols/schema/run.ts';
+import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
+import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock } from '../ports.ts';
+import { USUAL_INTERPRETERS } from './submission.ts';
 
 /** Then one run tries again. */
 const AVOIDED_MS = 300_000;
@@ -24,14 +27,25 @@ interface Misfit {
 export class Misfits {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #found = new Map<string, Misfit>();
+  /** By interpreter: who says that it is missing, and until when that matters, since it has run elsewhere. */
+  readonly #told = new Map(
+    USUAL_INTERPRETERS.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]),
+  );
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
+  heard({ node, missingInterpreters = [] }: Pick<CapacityNotice, 'node' | 'missingInterpreters'>): void {
+    for (const [program, { nodes }] of this.#told) {
+      if (missingInterpreters.includes(program)) nodes.add(node);
+      else if (nodes.delete(node)) this.#found.delete(keyOf(program, node));
+    }
+  }
+
   /** That `node` could not start the run. */
-  add(run: Run, node: NodeId): void {
-    const program = programOf(run);
+  add({ spec }: Run, node: NodeId): void {
+    const program = programOf(spec);
     if (this.#found.size >= REMEMBERED) this.#found.clear();
     const untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
     const isProved = this.#found.get(keyOf(program, node))?.isProved ?? false;
@@ -39,35 +53,44 @@ export class Misfits {
   }
 
   /** That a node has run it. */
-  ran(run: Run, node: NodeId): void {
-    const program = programOf(run);
+  ran({ spec, unfit = [] }: Run, node: NodeId): void {
+    const program = programOf(spec);
+    const told = this.#told.get(program);
+    if (told !== undefined) told.untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
     this.#found.delete(keyOf(program, node));
-    for (const other of run.unfit ?? []) {
+    for (const other of unfit) {
       const misfit = this.#found.get(keyOf(program, other));
       if (misfit !== undefined) misfit.isProved = true;
     }
   }
 
   /** Nodes that the run goes to only if there is no other for it. */
-  for(run: Run): ReadonlySet<NodeId> {
-    const { unfit = [] } = run;
-    if (this.#found.size === 0 && unfit.length === 0) return NONE;
-    const [now, program] = [this.#clock.monotonicMs(), programOf(run)];
+  for({ spec, unfit = [] }: Run): ReadonlySet<NodeId> {
+    const program = programOf(spec);
+    const told = this.#told.get(program)?.nodes ?? NONE;
+    if (this.#found.size === 0 && unfit.length === 0) return told;
+    const now = this.#clock.monotonicMs();
     const found = [...this.#found.values()].filter((each) => each.program === program && each.untilMs > now);
-    return new Set([...unfit, ...found.map(({ node }) => node)]);
+    const more = [...unfit, ...found.map(({ node }) => node)];
+    return more.length === 0 ? told : told.union(new Set(more));
   }
 
   /** What its operator must mend; null: nothing. */
   trouble(nameOf: (node: NodeId) => string): string | null {
     const now = this.#clock.monotonicMs();
-    const proved = [...this.#found.values()].filter(({ isProved, untilMs }) => isProved && untilMs > now);
-    const [first] = proved;
+    const told = [...this.#told].flatMap(([program, { nodes, untilMs }]) =>
+      untilMs > now ? [...nodes].map((node) => ({ node, program })) : [],
+    );
+    const found = [...this.#found.values()].filter(({ isProved, untilMs }) => isProved && untilMs > now);
+    const first = told[0] ?? found[0];
     if (first === undefined) return null;
-    const more = proved.length === 1 ? '' : ` (and ${proved.length - 1} more like it)`;
+    const { size } = new Set([...told, ...found].map(({ program, node }) => keyOf(program, node)));
+    const more = size === 1 ? '' : ` (and ${size - 1} more like it)`;
     return `${nameOf(first.node)} can't start ${first.program.slice(0, SHOWN)}, and others can${more}: install it there, or see what fsched doctor says there`;
   }
 }
 
 /** As the command names it. */
-const programOf = ({ spec }: Run): string => spec.command.trim().split(/\s/, 1)[0] ?? '';
+export const programOf = ({ command }: Pick<RunSpec, 'command'>): string =>
+  command.trim().split(/\s/, 1)[0] ?? '';
 const keyOf = (program: string, node: NodeId): string => `${node} ${program}`;

@@ -54,17 +54,23 @@ export class Offers {
     return this.#withRoom > 0;
   }
 
-  /** The most ways that a domain with a free CPU has free. */
+  /** The most ways that a run may ask for and fit: any number where a whole domain is free, since it is content with that. */
   get mostWays(): number {
     let most = 0;
-    for (const { own } of this.#shelves.values())
+    for (const { own, ways } of this.#shelves.values()) {
+      if (ways > 0 && (own[ways]?.mostCpus ?? 0) > 0) return Number.POSITIVE_INFINITY;
       for (let free = own.length - 1; free > most; free--) if ((own[free]?.mostCpus ?? 0) > 0) most = free;
+    }
     return most;
   }
 
   get all(): readonly DomainOffer[] {
     this.#all ??= [...this.#byNode.values()].flatMap(({ offers }) => offers);
     return this.#all;
+  }
+
+  get nodeCount(): number {
+    return this.#byNode.size;
   }
 
   nodes(): IterableIterator<NodeId> {
@@ -130,6 +136,21 @@ export class Offers {
     return nearest;
   }
 
+  /** Of each shelf up to `count` domains where the run could start now: those with the most ways free. */
+  roomiest(demand: Demand, count: number, isOpen: IsOpen): DomainOffer[] {
+    const least = leastWays(demand);
+    const found: DomainOffer[] = [];
+    for (const shelf of this.#shelves.values()) {
+      const [levels, cost] = isSharing(demand) ? [shelf.sharing, 0] : [shelf.own, waysOn(shelf, least)];
+      const enough = found.length + count;
+      const isLast: IsOpen = (offer) =>
+        isFit(offer, demand, least) && isOpen(offer) && found.push(offer) === enough;
+      for (let free = levels.length - 1; free >= cost && found.length < enough; free--)
+        levels[free]?.firstOf(isLast, 1);
+    }
+    return found;
+  }
+
   #pinned({ pinnedTo }: Demand, isOpen: IsOpen): DomainOffer | null {
     if (pinnedTo === null) return null;
     const offer = this.on(pinnedTo.node).find(({ domain }) => domain === pinnedTo.domain);
@@ -146,7 +167,7 @@ export class Offers {
       for (let left = 0; left <= least && cost + left < levels.length; left++) {
         const level = levels[cost + left];
         if (level === undefined || level.mostCpus === 0) continue;
-        const found = level.firstOf(fits);
+        const found = level.firstOf(fits, 1);
         if (found === undefined) continue;
         if (best !== null && left === least && found.freeCpus <= best.freeCpus) continue;
         best = found;

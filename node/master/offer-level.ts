@@ -45,8 +45,8 @@ export class Level {
   /**
    * One with the most free CPUs. Of equals the one that was used last: what it has in memory and on disk may serve again.
    */
-  firstOf(isWanted: (offer: DomainOffer) => boolean): DomainOffer | undefined {
-    for (let cpus = this.#mostCpus; cpus >= 0; cpus--) {
+  firstOf(isWanted: (offer: DomainOffer) => boolean, leastCpus = 0): DomainOffer | undefined {
+    for (let cpus = this.#mostCpus; cpus >= leastCpus; cpus--) {
       const found = this.#slots[cpus]?.findLast(({ offer }) => isWanted(offer));
       if (found !== undefined) return found.offer;
     }

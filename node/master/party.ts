@@ -15,12 +15,14 @@ export interface Wish {
   readonly demand: string;
   /** Null: its function may have as many runs as there is room for. */
   readonly limited: FunctionKey | null;
+  /** Whether `demand` tells its kind too. @default false */
+  readonly isApart?: boolean;
 }
 
 export interface Waiting extends InLine<Waiting> {
   readonly run: Run;
   readonly party: Party;
-  readonly wish: Wish;
+  wish: Wish;
   readonly priority: number;
   readonly startByMs: number;
   /** Grows with each run that is made; one that comes back has the one that it had. */
@@ -109,6 +111,16 @@ export class Party {
   paceMs(nowMs: number): number | null {
     const { length, 0: oldestMs = nowMs } = this.#startsMs;
     return length < STARTS.least ? null : (nowMs - oldestMs) / (length - 1);
+  }
+
+  /** From now on it stands in line with those of its kind: nodes that have room for others may be of no use to it. */
+  setApart(waiting: Waiting, kind: string): Wish {
+    const { demand, limited, isApart } = waiting.wish;
+    if (isApart) return waiting.wish;
+    this.hide(waiting);
+    waiting.wish = { ways: null, demand: `${demand} by ${kind}`, limited, isApart: true };
+    this.show(waiting);
+    return waiting.wish;
   }
 
   /** It may be the next one again. */

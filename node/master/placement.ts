@@ -5,15 +5,21 @@ import { formatBytes } from '../format.ts';
 import { isAlone, type Placement } from '../state/lent-ways.ts';
 import { formatNeeds, type KeptRoom } from './kept-room.ts';
 import type { Offers } from './offer-index.ts';
-import { type DomainOffer, keyOf, leastWays, waysOn } from './offers.ts';
+import { type DomainOffer, hasLabels, keyOf, leastWays, waysOn } from './offers.ts';
 
 /**
- * Runs that wait, the next one first. Whoever answers `true` to one, that there is no place for it, may be shown none
- * that asks for as much.
+ * What a queue is told of the run that it has shown. `true`: there is no place for it, nor for any that asks for as much.
+ * A kind (see `PlanOptions`): nor for any of that kind that asks for the same. These needn't be shown.
  */
-export type Queue = Iterable<Run, unknown, boolean | undefined>;
+export type Hopeless = boolean | string;
 
-/** How much a run would rather not be on a node; 0: none is better. */
+/** Runs that wait, the next one first. */
+export type Queue = Iterable<Run, unknown, Hopeless | undefined>;
+
+/**
+ * How much a run would rather not be on a node; 0: none is better. Its whole part is for what the node is, the fraction
+ * for who else is there.
+ */
 export type Penalty = (node: NodeId) => number;
 
 export interface PlanOptions {
@@ -24,6 +30,8 @@ export interface PlanOptions {
   readonly credit?: (node: NodeId) => number;
   /** Nodes that a run goes to only where there is no other for it. @default none */
   readonly unfitFor?: (run: Run) => ReadonlySet<NodeId>;
+  /** The same for runs for which the same nodes are unfit; null: it is like no other. @default null */
+  readonly kindOf?: (run: Run) => string | null;
   /** Chooses among the nodes that have room, before best fit does. @default all are the same */
   readonly penaltyFor?: (spec: RunSpec) => Penalty | null;
   /** Of memory and CPUs. @default all need a CPU alone */
@@ -39,6 +47,8 @@ export interface Step {
 
 /** Of so many domains one more may be kept. */
 const DOMAINS_A_KEPT = 16;
+/** Of so many domains it is compared who else is there. */
+const COMPARED = 16;
 const NONE: ReadonlySet<NodeId> = new Set();
 
 /**
@@ -48,20 +58,20 @@ const NONE: ReadonlySet<NodeId> = new Set();
  * no room, however long, nothing is looked at.
  */
 export function* planQueue(queue: Queue, offers: Offers, options: PlanOptions): Generator<Step, void> {
-  const { nowMs, starvationMs, credit, unfitFor, penaltyFor, room, kept = new Set() } = options;
+  const { nowMs, starvationMs, credit, kindOf, penaltyFor, room, kept = new Set() } = options;
   const given = new Map<NodeId, number>();
   const isOpen = (offer: DomainOffer): boolean =>
     (kept.size === 0 || !kept.has(keyOf(offer))) &&
     (credit === undefined || (given.get(offer.node) ?? 0) < credit(offer.node));
   const mostKept = 1 + Math.floor(offers.size / DOMAINS_A_KEPT);
   const runs = queue[Symbol.iterator]();
-  let isHopeless = false;
+  let hopeless: Hopeless = false;
   try {
     while (offers.hasRoom) {
-      const next = runs.next(isHopeless);
+      const next: IteratorResult<Run> = runs.next(hopeless);
       if (next.done) return;
       const run = next.value;
-      const avoided = avoidedBy(run, offers, unfitFor);
+      const avoided = avoidedBy(run, offers, options);
       const mayGo =
         avoided === NONE ? isOpen : (offer: DomainOffer) => !avoided.has(offer.node) && isOpen(offer);
       const { spec } = run;
@@ -71,25 +81,25 @@ export function* planQueue(queue: Queue, offers: Offers, options: PlanOptions): 
       if (placement !== null) {
         offers.lend(spec, placement);
         given.set(placement.node, (given.get(placement.node) ?? 0) + 1);
-        isHopeless = false;
+        hopeless = false;
         yield { run, placement };
         continue;
       }
       // What one avoids another may take, and what starves may not be alone in that.
-      isHopeless = avoided === NONE && spec.needs === undefined;
+      hopeless = avoided === NONE || (kindOf?.(run) ?? false);
       if (nowMs - spec.createdAtMs < starvationMs) continue;
       const could = (offer: DomainOffer) => mayGo(offer) && room?.couldHold(spec, offer) !== false;
       const nearest = spec.pinnedTo !== null || kept.size < mostKept ? offers.nearest(spec, could) : null;
       if (nearest === null) continue;
       kept.add(keyOf(nearest));
-      isHopeless = false;
+      hopeless = false;
     }
   } finally {
     runs.return?.();
   }
 }
 
-/** The best fit among the nodes with the least penalty that have room. */
+/** The best fit among the nodes that suit it most; or one of the emptiest of them, if fewer are in its way there. */
 function placeBest(
   spec: RunSpec,
   offers: Offers,
@@ -97,24 +107,33 @@ function placeBest(
   penalty: Penalty | null,
 ): Placement | null {
   let best = offers.place(spec, isOpen);
-  while (best !== null && penalty !== null) {
-    const least = penalty(best.node);
-    const better =
-      least > 0 ? offers.place(spec, (offer) => penalty(offer.node) < least && isOpen(offer)) : null;
+  if (best === null || penalty === null || spec.pinnedTo !== null) return best;
+  let least = penalty(best.node);
+  const below = (bound: number) => (offer: DomainOffer) => penalty(offer.node) < bound && isOpen(offer);
+  while (least >= 1) {
+    const better = offers.place(spec, below(Math.floor(least)));
     if (better === null) break;
-    best = better;
+    [best, least] = [better, penalty(better.node)];
   }
-  return best;
+  if (Number.isInteger(least)) return best;
+  let quietest: DomainOffer | null = null;
+  for (const offer of offers.roomiest(spec, COMPARED, below(Math.ceil(least)))) {
+    const own = penalty(offer.node);
+    if (own < least) [quietest, least] = [offer, own];
+  }
+  return quietest === null ? best : offers.place({ ...spec, pinnedTo: quietest });
 }
 
-/** What keeps a run from its place, as a clause. */
+/**
+ * What keeps a run from its place, as a clause.
+ * @param nearest where it would fit soonest; null: nowhere
+ */
 export function whyNoPlace(
   spec: RunSpec,
-  offers: Offers,
+  nearest: DomainOffer | null,
   nameOf: (node: NodeId) => string,
-  room: Pick<KeptRoom, 'couldHold' | 'freeCpus' | 'freeBytes'>,
+  room: Pick<KeptRoom, 'freeCpus' | 'freeBytes'>,
 ): string {
-  const nearest = offers.nearest(spec, (offer) => room.couldHold(spec, offer));
   const { requires = [], needs } = spec;
   if (nearest === null) {
     const which = requires.length === 0 ? 'that it may go to' : `with the label ${requires.join(' and ')}`;
@@ -130,11 +149,17 @@ export function whyNoPlace(
   return `it ${wish}, and the nearest to that, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
 }
 
-/** Nodes that a run leaves out: none where it would have to leave out all. */
-function avoidedBy(run: Run, offers: Offers, unfitFor: PlanOptions['unfitFor']): ReadonlySet<NodeId> {
+/** Nodes that a run leaves out: none where it would have to leave out all that could ever hold it. */
+export function avoidedBy(
+  run: Run,
+  offers: Offers,
+  { unfitFor, room }: Pick<PlanOptions, 'unfitFor' | 'room'>,
+): ReadonlySet<NodeId> {
+  const { spec } = run;
   const unfit = unfitFor?.(run) ?? NONE;
-  if (unfit.size === 0) return NONE;
-  for (const node of offers.nodes())
-    if (!unfit.has(node) && offers.on(node).some(({ takesRuns }) => takesRuns !== false)) return unfit;
+  if (unfit.size === 0 || spec.pinnedTo !== null) return NONE;
+  const could = (offer: DomainOffer): boolean =>
+    offer.takesRuns !== false && hasLabels(offer, spec) && room?.couldHold(spec, offer) !== false;
+  for (const node of offers.nodes()) if (!unfit.has(node) && offers.on(node).some(could)) return unfit;
   return NONE;
 }

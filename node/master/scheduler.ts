@@ -25,19 +25,17 @@ import { createRun } from '../state/run-lifecycle.ts';
 import type { Tables } from '../state/tables.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import type { ApplyResult } from '../state/types.ts';
-import { Crowding, type CrowdingDependencies, FEW_DOMAINS } from './crowding.ts';
+import { type CrowdingDependencies, FEW_DOMAINS } from './crowding.ts';
 import { DeferredRuns } from './deferred-runs.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { FunctionLimits } from './function-limits.ts';
-import { KeptRoom } from './kept-room.ts';
 import { isKnownToAll, whyUnknown } from './known-to-all.ts';
 import { Misfits } from './misfits.ts';
 import { OfferBook } from './offer-book.ts';
-import { type DomainOffer, keyOf } from './offers.ts';
+import type { DomainOffer } from './offers.ts';
 import { freeWaysOf } from './outlook.ts';
 import { type Pending, PendingPlacements } from './pending-placements.ts';
-import { planQueue, type Queue, type Step, whyNoPlace } from './placement.ts';
-import { Preferences } from './preferences.ts';
+import { type ExplainedStep, Placer } from './placer.ts';
 import { type Propose, unavailable } from './propose.ts';
 import { QueueDrain } from './queue-drain.ts';
 import { Shares } from './shares.ts';
@@ -45,7 +43,7 @@ import { SlowNodes } from './slow-nodes.ts';
 import { Suspects } from './suspects.ts';
 import type { TenantView } from './tenant-service.ts';
 import { STALE_KEY } from './vault.ts';
-import { STARVATION_MS, WaitingRuns } from './waiting-runs.ts';
+import { WaitingRuns } from './waiting-runs.ts';
 
 /** The queue is looked at this often even if nothing seems to have changed: suspicions end by time. */
 const PUMP_PERIOD_MS = 500;
@@ -91,16 +89,14 @@ export class Scheduler {
   readonly #pending = new PendingPlacements();
   readonly #misfits: Misfits;
   readonly #slow: SlowNodes;
-  readonly #preferences: Preferences;
   readonly #suspects: Suspects;
   readonly #shares: Shares;
   readonly #limits: FunctionLimits;
-  readonly #room: KeptRoom;
   readonly #waiting: WaitingRuns;
   readonly #deferred: DeferredRuns;
   readonly #drain: QueueDrain;
   readonly #book: OfferBook;
-  readonly #crowding: Crowding;
+  readonly #placer: Placer;
   /** Second attempts at runs that aren't over. */
   readonly #rivals = new Set<string>();
   /** Domains that run empty for somebody, as the last plan left them. */
@@ -116,23 +112,28 @@ export class Scheduler {
     this.#deps = dependencies;
     this.#misfits = new Misfits(dependencies.clock);
     this.#slow = new SlowNodes(dependencies);
-    this.#preferences = new Preferences({ board: dependencies.board, slow: this.#slow });
     this.#shares = new Shares({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
     this.#limits = new FunctionLimits(dependencies);
-    this.#room = new KeptRoom(dependencies);
     this.#waiting = new WaitingRuns(this.#shares, this.#limits);
     const suspects = new Suspects({ ...dependencies, offers: () => this.#book.current() });
     this.#suspects = suspects;
     this.#deferred = new DeferredRuns({ ...dependencies, suspects, onReady: (run) => this.#follow(run) });
     this.#drain = new QueueDrain(dependencies.clock);
     this.#book = new OfferBook({ ...dependencies, pending: this.#pending.lent });
-    this.#crowding = new Crowding(dependencies);
+    this.#placer = new Placer({
+      ...dependencies,
+      ...{ misfits: this.#misfits, slow: this.#slow, suspects },
+      offers: () => this.#book.current(),
+      credit: (node) => this.#creditOf(node),
+    });
   }
 
   start(): void {
     this.#running = true;
     for (const run of this.#deps.tables.activeRuns()) this.#follow(run);
     this.#book.start();
+    for (const { notice } of this.#deps.tables.members().flatMap(({ id }) => this.#deps.board.get(id) ?? []))
+      this.#misfits.heard(notice);
     this.#stops = [
       this.#deps.tables.onApplied((command, result) => this.#onApplied(command, result)),
       this.#deps.board.onHeard((notice) => this.#onHeard(notice)),
@@ -185,12 +186,10 @@ export class Scheduler {
     if (other !== null) return { ahead: 0, why: other };
     const ahead = this.#waiting.ahead(spec.id);
     if (ahead === null) return null;
-    const nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
     const limit = this.#shares.obstacle(spec) ?? this.#limits.obstacle(spec);
-    const offers = this.#book.current();
-    const why = limit ?? whyNoPlace(spec, offers, nameOf, this.#room);
+    const { why: lack, hasChance } = this.#placer.whyNot(run);
+    const why = limit ?? lack;
     const paceMs = this.#waiting.partyOf(spec.id)?.paceMs(this.#deps.clock.monotonicMs());
-    const hasChance = offers.nearest(spec, (offer) => this.#room.couldHold(spec, offer)) !== null;
     return paceMs && hasChance ? { ahead, why, turnInMs: (ahead + 1) * paceMs } : { ahead, why };
   }
 
@@ -210,18 +209,17 @@ export class Scheduler {
     const unknown = whyUnknown(spec, this.#deps);
     if (unknown !== null) return fail({ code: 'CONFLICT', message: unknown });
     const candidate = createRun(spec, null);
-    const placement = spec.after === undefined ? this.#placeNow(candidate) : null;
-    const full = placement ? null : this.#fullQueueOf(spec);
+    const assignment = spec.after === undefined ? this.#placeNow(candidate) : null;
+    const full = assignment ? null : this.#fullQueueOf(spec);
     const retryAfterSeconds = this.#drain.retryAfterSeconds(this.#options.queueLimit);
     if (full !== null) return fail({ code: 'QUEUE_FULL', message: full, retryAfterSeconds });
-    if (!placement && this.queueLength() >= this.#options.queueLimit) {
+    if (!assignment && this.queueLength() >= this.#options.queueLimit) {
       return fail({
         code: 'QUEUE_FULL',
         message: `the queue is full (${this.#options.queueLimit} runs wait for cache ways); try again later or add a node`,
         retryAfterSeconds,
       });
     }
-    const assignment = placement ? this.#assignment(candidate, placement) : null;
     const pending = { spec, assignment, isNew: true };
     const outcome = await this.#proposeFor(pending, { type: 'run-create', spec, assignment });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -239,11 +237,10 @@ export class Scheduler {
     if (assignment === null) return false;
     const { node } = assignment;
     const candidate = { ...createRun(spec, null), unfit: [...unfit, node] };
-    const placement = this.#placeNow(candidate);
+    const own = this.#placeNow(candidate);
     // It is what is left where no other node takes runs.
-    if (placement?.node === node) this.#touch(node);
-    if (placement === null || placement.node === node) return false;
-    const own = this.#assignment(candidate, placement);
+    if (own?.node === node) this.#touch(node);
+    if (own === null || own.node === node) return false;
     const pending = { spec, assignment: own, isNew: true };
     const outcome = await this.#proposeFor(pending, { type: 'run-create', spec, assignment: own });
     return outcome.ok && outcome.value.ok;
@@ -276,29 +273,19 @@ export class Scheduler {
     if (this.#waiting.size === 0) return;
     const offers = this.#book.current();
     const queue = looksForStarving ? this.#waiting.queue() : this.#waiting.queue(() => offers.mostWays);
-    for (const step of this.#plan(queue, this.#kept)) this.#assign(step);
+    for (const step of this.#placer.plan(queue, this.#kept)) this.#assign(step);
     // Of many domains not each time that a run ends.
     if (looksForStarving || offers.size <= FEW_DOMAINS)
-      for (const step of this.#planCrowded(this.#waiting.queue())) this.#assign(step);
+      for (const step of this.#placer.planCrowded(this.#waiting.queue(), this.#kept)) this.#assign(step);
   }
 
-  #assign({ run, placement }: Step): void {
-    const assignment = this.#assignment(run, placement);
-    const { spec } = run;
+  #assign(step: ExplainedStep): void {
+    const assignment = this.#assignment(step);
+    const { spec } = step.run;
     const pending = { spec, assignment, isNew: false };
     this.#waiting.partyOf(spec.id)?.noteStart(this.#deps.clock.monotonicMs());
     void this.#proposeFor(pending, { type: 'run-assign', runId: spec.id, assignment });
     this.#drain.note();
-  }
-
-  /** Of those that fit nowhere who had better start where there are too few ways for all. */
-  #planCrowded(queue: Queue): Generator<Step, void> {
-    const isOpen = (run: Run, offer: DomainOffer): boolean =>
-      !this.#kept.has(keyOf(offer)) &&
-      this.#room.hasRoom(run.spec, offer) &&
-      this.#creditOf(offer.node) > 0 &&
-      !this.#avoidedBy(run).has(offer.node);
-    return this.#crowding.plan(queue, { offers: () => this.#book.current(), isOpen });
   }
 
   #creditOf(node: NodeId): number {
@@ -307,37 +294,12 @@ export class Scheduler {
   }
 
   /** Whoever waits comes before a new run; what is left, and isn't kept for them, it may have. */
-  #placeNow(candidate: Run): Placement | null {
+  #placeNow(candidate: Run): Assignment | null {
     this.pump();
     if ((this.#shares.obstacle(candidate.spec) ?? this.#limits.obstacle(candidate.spec)) !== null)
       return null;
-    const [step] = this.#plan([candidate], new Set(this.#kept));
-    return step?.placement ?? null;
-  }
-
-  #plan(queue: Queue, kept: Set<string>): Generator<Step, void> {
-    const { clock } = this.#deps;
-    // As it was before the first step: what the plan gives is proposed meanwhile, and counts for both.
-    const credits = new Map<NodeId, number>();
-    return planQueue(queue, this.#book.current(), {
-      nowMs: clock.nowMs(),
-      starvationMs: STARVATION_MS,
-      credit: (node) => {
-        const credit = credits.get(node) ?? this.#creditOf(node);
-        credits.set(node, credit);
-        return credit;
-      },
-      unfitFor: (run) => this.#avoidedBy(run),
-      penaltyFor: (spec) => this.#preferences.penaltyFor(spec),
-      room: this.#room,
-      kept,
-    });
-  }
-
-  /** Nodes that the run goes to only if there is no other for it. */
-  #avoidedBy(run: Run): ReadonlySet<NodeId> {
-    const unfit = this.#misfits.for(run);
-    return run.deaths === undefined ? unfit : unfit.union(this.#suspects.keptFrom(run));
+    const [step] = this.#placer.plan([candidate], new Set(this.#kept));
+    return step === undefined ? null : this.#assignment(step);
   }
 
   /** Some things end by time alone: that a node was heard, that it is left alone, that runs may overtake another. */
@@ -372,13 +334,14 @@ export class Scheduler {
     this.#isSettled = false;
   }
 
-  #assignment(run: Run, placement: Placement): Assignment {
+  #assignment({ run, placement, reason }: ExplainedStep): Assignment {
     return {
       ...placement,
       term: this.#deps.term(),
       attempt: run.attempts + 1,
       // The run may be of a master whose clock is ahead.
       atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
+      ...(isKnownToAll('keepsReasons', this.#deps) && { reason }),
     };
   }
 
@@ -403,24 +366,21 @@ export class Scheduler {
 
   #hold(spec: RunSpec, placement: Placement): void {
     this.#shares.hold(spec, placement.ways);
-    this.#room.hold(spec, placement);
-    this.#crowding.hold(spec, placement);
+    this.#placer.hold(spec, placement);
     this.#limits.hold(spec);
-    this.#preferences.hold(spec, placement.node);
   }
 
   #release(runId: string): void {
     this.#shares.release(runId);
-    this.#room.release(runId);
-    this.#crowding.release(runId);
+    this.#placer.release(runId);
     this.#limits.release(runId);
-    this.#preferences.release(runId);
   }
 
   #onApplied(command: Command, result: ApplyResult): void {
     if (!result.ok) return;
     if (command.type === 'member-put' || command.type === 'member-admit') this.#touch(command.member.id);
     if (command.type === 'member-remove' || command.type === 'member-drain') this.#touch(command.id);
+    if (command.type === 'member-remove') this.#misfits.heard({ node: command.id });
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
@@ -493,6 +453,7 @@ export class Scheduler {
 
   #onHeard(notice: CapacityNotice): void {
     this.#book.heard(notice);
+    this.#misfits.heard(notice);
     this.#isSettled = false;
     this.#pumpSoon();
   }

@@ -16,6 +16,9 @@ const INTERPRETERS: Readonly<Record<string, string>> = {
   '.r': 'Rscript',
 };
 
+/** Nodes tell which of these they lack. */
+export const USUAL_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
+
 const SHEBANG_BYTES = 256;
 
 /** The function name that an upload gets when it gives none: the file name without its extension. */

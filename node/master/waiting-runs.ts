@@ -9,6 +9,7 @@ import { isSharing } from '../state/lent-ways.ts';
 import type { FunctionLimits } from './function-limits.ts';
 import { leastWays } from './offers.ts';
 import { isBefore, Party, type Waiting, type Wish } from './party.ts';
+import type { Hopeless } from './placement.ts';
 import type { Shares } from './shares.ts';
 
 /** A run that waited this long is no longer overtaken. */
@@ -74,7 +75,7 @@ export class WaitingRuns {
    * it none that asks for as much.
    * @param most those that ask for more ways are left out
    */
-  *queue(most = () => Number.POSITIVE_INFINITY): Generator<Run, void, boolean | undefined> {
+  *queue(most = () => Number.POSITIVE_INFINITY): Generator<Run, void, Hopeless | undefined> {
     const closed = new Set<string>();
     let least = Number.POSITIVE_INFINITY;
     const isOpen = ({ ways, demand, limited }: Wish): boolean =>
@@ -85,10 +86,12 @@ export class WaitingRuns {
         const next = this.#first(Math.min(most(), least - 1), isOpen);
         if (next === null) return;
         const { run, wish, party } = next;
-        const isHopeless = yield run;
-        if (isHopeless === true) {
+        const hopeless = yield run;
+        if (hopeless === true) {
           if (wish.ways === null) closed.add(wish.demand);
           else least = wish.ways;
+        } else if (typeof hopeless === 'string') {
+          closed.add(party.setApart(next, hopeless).demand);
         } else if (this.#waits(next)) {
           party.hide(next);
           aside.push(next);

@@ -1,6 +1,5 @@
 /**
- * How many ways a run wants: from what is known of its task, by way of the model, to a choice that can be explained. And
- * what memory bandwidth it may need with those that it gets.
+ * How many ways a run wants: from what is known of its task, by way of the model, to a choice that can be explained.
  */
 
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity, type WayChoice } from '../../predictor/choose-ways.ts';
@@ -203,28 +202,6 @@ export class WayPlanner {
       'task drifted',
     );
   }
-}
-
-/**
- * Bytes a second that a run may need to and from memory with `cacheBytes` of cache, as was measured at the nearest input
- * size (by ratio) with so much or the next less: less cache means more misses, so it errs upwards. Null: not known.
- */
-export function neededBandwidth(
-  profiles: readonly Profile[],
-  { command, inputSize }: Pick<RunSpec, 'command' | 'inputSize'>,
-  cacheBytes: number,
-): number | null {
-  const distance = (size: number): number => Math.abs(Math.log(Math.max(1, size) / Math.max(1, inputSize)));
-  const known = profiles.flatMap((profile) => {
-    if (profile.command !== command) return [];
-    const points = profile.points.filter(({ ways }) => ways * profile.wayBytes <= cacheBytes);
-    const needed = points.findLast((point) => point.bandwidthBytesPerSecond !== undefined);
-    return needed?.bandwidthBytesPerSecond === undefined
-      ? []
-      : { needed: needed.bandwidthBytesPerSecond, distance: distance(profile.inputSize) };
-  });
-  const [nearest] = known.toSorted((a, b) => a.distance - b.distance || b.needed - a.needed);
-  return nearest?.needed ?? null;
 }
 
 /** As it is recorded with the run. */

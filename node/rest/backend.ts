@@ -17,6 +17,7 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { Room } from '../disk/reserve.ts';
 import type { DeletedTask } from '../master/delete-task.ts';
+import type { Receipt } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
   Deed,
@@ -59,6 +60,8 @@ export interface RunView {
   readonly stderr: Uint8Array | null;
   /** What it waits for; null: it doesn't, or this node can't tell. @default null */
   readonly waits?: Wait | null;
+  /** Null: there is none, or this node can't tell. @default null */
+  readonly receipt?: Receipt | null;
   /** Name of its function; null: that is deleted. @default null */
   readonly functionName?: string | null;
 }

@@ -1,4 +1,5 @@
 /** The daemon as the REST room sees it: reads from the tables, writes through the master while this node is it. */
+
 import type { Duplex, Readable } from 'node:stream';
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
@@ -13,6 +14,7 @@ import type { ClusterView } from '../../protocols/schema/views.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
 import type { Master } from '../master/master.ts';
+import { receiptOf } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
   ExplainRequest,
@@ -389,7 +391,11 @@ export class DaemonBackend implements RestBackend {
       return { run, functionName, stdout: null, stderr: null, waits };
     }
     const [stdout, stderr] = await Promise.all([this.#read(result.stdout), this.#read(result.stderr)]);
-    return { run, functionName, stdout, stderr };
+    const receipt = receiptOf(
+      run,
+      (cache) => this.#deps.master()?.planner.expected(run.spec, cache)?.believed,
+    );
+    return { run, functionName, stdout, stderr, receipt };
   }
 
   #functionOf(run: Run): string | null {

@@ -7,6 +7,7 @@ import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../proto
 import type { Inspection } from '../../protocols/schema/views.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Mesh } from '../mesh/types.ts';
+import type { Interpreters } from '../worker/interpreters.ts';
 import type { MachineReading } from '../worker/machine.ts';
 import type { ProfilerSet } from '../worker/profilers/profiler-set.ts';
 import type { Worker } from '../worker/worker.ts';
@@ -28,6 +29,7 @@ export interface SelfDescriptionDependencies extends ClusterViewDependencies {
   readonly topology: Topology;
   readonly worker: Pick<Worker, 'capacity' | 'held'>;
   readonly profilers: Pick<ProfilerSet, 'names'>;
+  readonly interpreters: Pick<Interpreters, 'missing'>;
   readonly host: Pick<ModelHost, 'info'>;
   readonly modelKeeper: Pick<ModelKeeper, 'trouble'>;
   readonly seat: Pick<MasterSeat, 'master'>;
@@ -83,6 +85,8 @@ export class SelfDescription {
       keepsRaces: true,
       keepsFanIn: true,
       keepsPreferences: true,
+      keepsReasons: true,
+      missingInterpreters: this.#deps.interpreters.missing,
       keepsTraces: true,
       keepsSchedules: true,
       keepsWebhooks: true,

@@ -3,6 +3,7 @@
 import type { RunDetail } from '../../client/index.ts';
 import { formatBytes, formatSeconds, plural } from '../format.ts';
 import { describeRace } from '../rest/race-words.ts';
+import { describeReceipt } from '../rest/receipt-words.ts';
 import { phasesOf } from '../rest/run-phases.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
@@ -92,11 +93,15 @@ function Phases({ run }: { readonly run: RunDetail }) {
 function Facts({ run }: { readonly run: RunDetail }) {
   const { result, choice } = run;
   const usage = result?.usage ?? null;
+  const receipt = run.receipt ? describeReceipt(run.receipt) : null;
   const facts: readonly (readonly [string, string | null])[] = [
     ['Node', run.node === null ? null : `${nodeName(run.node)}, LLC ${run.domain}`],
+    ['Why there', run.node_reason ?? null],
     ['Ways', waysOf(run)],
     ['Why so many', choice && chosenBecause(choice)],
     ['Held', result?.enforcement_reason ?? result?.enforcement ?? null],
+    ['Alone', receipt?.alone ?? null],
+    ['Sharing cost', receipt?.cost ?? null],
     ['Exit status', result?.exit_status == null ? null : `${result.exit_status}`],
     ['CPU time', usage && formatSeconds((usage.user_ns + usage.system_ns) / 1e9)],
     ['Memory at most', usage && formatBytes(usage.peak_memory_bytes)],

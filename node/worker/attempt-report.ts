@@ -30,6 +30,8 @@ export interface AttemptContext {
   readonly bandwidthPercent: number | null;
   /** See `Lease`. */
   readonly usualWays: number | null;
+  /** See `Company`. */
+  readonly neighbours: number;
   /** Why it was ordered to stop, null when it wasn't. */
   readonly cause: StopCause | null;
   /** What its counters said; null when they said nothing. */
@@ -131,13 +133,13 @@ function readStatus(exitStatus: number): string {
 
 function toResult(
   ending: AttemptEnding,
-  { standing, bandwidthPercent, usualWays, cacheUse, atMs, llc }: AttemptContext,
+  { standing, bandwidthPercent, usualWays, neighbours, cacheUse, atMs, llc }: AttemptContext,
 ): AttemptResult | null {
   const held = { enforcement: standing.enforcement, enforcementReason: standing.reason, measurement: null };
   if (ending.launched !== null) {
     const { pid, cpus, preparedAtMs, startedAtMs, isolation, isWarm: warm = false } = ending.launched;
     const { exitStatus, signal, stdout, stderr, executionTimeNs, usage } = ending.end;
-    const seen = { exitStatus, signal, stdout, stderr, executionTimeNs, usage };
+    const seen = { exitStatus, signal, stdout, stderr, executionTimeNs, usage, neighbours };
     return {
       ...{ ...held, ...seen, pid, cpus, warm, preparedAtMs, startedAtMs, isolation, cacheUse, llc },
       ...(bandwidthPercent !== null && { bandwidthPercent }),

@@ -12,6 +12,7 @@ import type { Lease, Partitions } from '../llc/partitions/types.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
+import type { Company } from './company.ts';
 import type { LentUser } from './isolation/types.ts';
 import type { LaunchedProcess, Launcher, ProcessEnd } from './launcher.ts';
 import type { Instrument } from './profilers/types.ts';
@@ -28,6 +29,7 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly partitions: Pick<Partitions, 'enter' | 'observe'>;
   readonly topology: Pick<Topology, 'cpuModel'>;
+  readonly company: Company;
   readonly onStarted: (atMs: number) => void;
 }
 
@@ -54,6 +56,7 @@ export class Attempt {
   #cause: StopCause | null = null;
   #process: LaunchedProcess | null = null;
   #end: ProcessEnd | null = null;
+  #neighbours = 0;
 
   constructor(dispatch: Dispatch, domain: LlcDomain, dependencies: AttemptDependencies) {
     this.dispatch = dispatch;
@@ -124,7 +127,12 @@ export class Attempt {
       dispatch.timeLimitMs > LONGEST_TIMER_MS
         ? () => undefined
         : clock.after(dispatch.timeLimitMs, () => this.stop('timed_out'));
-    this.#end = await launched.value.ended;
+    const leave = this.#deps.company.enter(this.domain.id);
+    try {
+      this.#end = await launched.value.ended;
+    } finally {
+      this.#neighbours = leave();
+    }
     cancelTelling();
     cancelLimit();
     if (this.#end === null) return null;
@@ -161,6 +169,7 @@ export class Attempt {
       standing,
       bandwidthPercent: this.lease?.bandwidthPercent ?? null,
       usualWays: this.lease?.usualWays ?? null,
+      neighbours: this.#neighbours,
       cause: this.#cause,
       cacheUse,
       atMs: this.#deps.clock.nowMs(),

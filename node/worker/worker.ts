@@ -16,6 +16,7 @@ import type { Tracing } from '../tracing/tracing.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { sound } from './attempt-report.ts';
 import { describeCapacity, type WorkerCapacity } from './capacity.ts';
+import { Company } from './company.ts';
 import { Fences, isNewer } from './fences.ts';
 import type { Launcher } from './launcher.ts';
 import { type Delivery, Outbox } from './outbox.ts';
@@ -58,6 +59,7 @@ export class Worker implements AsyncDisposable {
   readonly #deps: WorkerDependencies;
   readonly #outbox: Outbox;
   readonly #fences = new Fences(FENCES);
+  readonly #company: Company;
   readonly #attempts = new Set<Attempt>();
   /** What was killed because this node leaves. */
   #given: readonly HeldAttempt[] = [];
@@ -68,6 +70,7 @@ export class Worker implements AsyncDisposable {
   constructor(options: WorkerOptions, dependencies: WorkerDependencies) {
     this.#outputLimitBytes = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
     this.#deps = dependencies;
+    this.#company = new Company(dependencies.clock);
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
   }
@@ -137,6 +140,7 @@ export class Worker implements AsyncDisposable {
     if (shortage !== null) return refuse('DISK_FULL', shortage);
     const attempt = new Attempt(dispatch, domain, {
       ...this.#deps,
+      company: this.#company,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
     });
     this.#attempts.add(attempt);

@@ -154,6 +154,10 @@ export const CapacityNotice = Type.Refine(
       keepsPreferences: Type.Optional(Type.Literal(true)),
       /** That they keep all runs that one comes after. */
       keepsFanIn: Type.Optional(Type.Literal(true)),
+      /** That they keep why a run got its node, and how many others were in its cache. */
+      keepsReasons: Type.Optional(Type.Literal(true)),
+      /** Of those that files are usually started by. Older versions don't tell. */
+      missingInterpreters: Type.Optional(listOf(name(32), 32)),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),

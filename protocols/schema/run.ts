@@ -199,6 +199,8 @@ export const executed = {
   ),
   isolation: nullable(Isolation),
   llc: nullable(Llc),
+  /** Other runs in its LLC domain, on average over its time. Older versions do not tell. */
+  neighbours: Type.Optional(amount({ maximum: 0xffff })),
   usualWays: Type.Optional(
     whole({
       maximum: MAX_WAYS,
@@ -218,6 +220,8 @@ export const Assignment = Type.Object({
   term: Term,
   attempt: Attempt,
   atMs: moment(),
+  /** Why there, and what other nodes lacked. Absent: some member was of an older version. */
+  reason: Type.Optional(sentence()),
 });
 /** Where a run is placed. `term` and `attempt` fence it. */
 export type Assignment = Value<typeof Assignment>;

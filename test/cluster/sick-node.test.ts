@@ -1,12 +1,22 @@
 /** A node that lacks what runs need, beside one that has it; and runs whose nodes die. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import type { Worker } from '../../client/index.ts';
+import { USUAL_INTERPRETERS } from '../../node/master/submission.ts';
 import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
+
+/** A node has joined a moment before the master hears what it has, and until then there is no other node for a run. */
+const untilBothAreHeard = (cluster: TestCluster) =>
+  eventually('both to be heard', async () => {
+    const { members } = (await (await cluster.master()).get('/cluster')).json;
+    return members.filter(({ llc }: Worker) => llc.length > 0).length === 2;
+  });
 
 test('runs whose interpreter one node lacks all succeed on the other, and health names what to mend', async () => {
   const place = await mkdtemp(join(tmpdir(), 'fsched-interpreter-'));
@@ -18,6 +28,7 @@ test('runs whose interpreter one node lacks all succeed on the other, and health
     await cluster.add();
     await cluster.join([], undefined, ['env', `PATH=${place}:${PATH}`]);
     await cluster.untilVoters(1);
+    await untilBothAreHeard(cluster);
     const master = await cluster.master();
     await master.upload('names.txt', 'nobody', { name: 'greet', command: 'greeter' });
     const request = { function_name: 'greet', parameters: { input_size: 1 } };
@@ -42,6 +53,32 @@ test('runs whose interpreter one node lacks all succeed on the other, and health
   } finally {
     await rm(place, { recursive: true });
   }
+});
+
+test('a node tells which of the usual interpreters it lacks, and no run or benchmark is tried there', async (t) => {
+  const { PATH = '' } = process.env;
+  const program = USUAL_INTERPRETERS.find((name) =>
+    PATH.split(':').every((at) => !existsSync(join(at, name))),
+  );
+  if (program === undefined) return t.skip('this machine has them all');
+  const place = await mkdtemp(join(tmpdir(), 'fsched-interpreter-'));
+  t.after(() => rm(place, { recursive: true }));
+  await chmod(place, 0o755);
+  await writeFile(join(place, program), '#!/bin/sh\necho hello\n', { mode: 0o755 });
+  await using cluster = await TestCluster.create();
+  const master = await cluster.add(['--label', 'near']);
+  await cluster.join([], undefined, ['env', `PATH=${place}:${PATH}`]);
+  await untilBothAreHeard(cluster);
+  await master.upload('names.txt', 'nobody', { name: 'greet', command: program });
+  const { json } = await master.post('/submit?wait=30', { function_name: 'greet', prefers: ['near'] });
+  assert.deepEqual(
+    [json.state, json.attempts, json.node_reason],
+    ['succeeded', 1, 'node-2 had room for it; node-1 could not start its program'],
+  );
+  assert.match(json.receipt.basis, /no other run was in its cache|ways for itself/);
+  const asked = { task_id: json.task_id, command: program, input_size: 1, profiler: 'wallclock' };
+  const measured = await master.post('/controller/task/benchmark', asked);
+  assert.equal(measured.status, 200, JSON.stringify(measured.json));
 });
 
 test('a node for which there is no launcher runs programs as others do, and health says what to mend', {

@@ -245,6 +245,22 @@ const Race = Type.Object(
   },
 );
 
+const Receipt = Type.Object(
+  {
+    alone_seconds: Type.Number({
+      description: 'What its program would have taken alone with the whole cache.',
+    }),
+    alone_least_seconds: Type.Number({ description: 'The lower end of the band from 5 to 95 %.' }),
+    alone_most_seconds: Type.Number({ description: 'Its upper end.' }),
+    sharing_cost_seconds: Type.Number({ description: 'What it took beyond `alone_seconds`.' }),
+    basis: Type.String({ description: 'How much cache it had.' }),
+  },
+  {
+    description:
+      'What the lack of cache cost it, by what is known of its function now. Null: it has not succeeded, or too little is known; a benchmark helps, also afterwards.',
+  },
+);
+
 export const RunDetail = Type.Object(
   {
     ...RunSummary.properties,
@@ -269,6 +285,13 @@ export const RunDetail = Type.Object(
           'Why it has so many ways, and what it would have had alone; null for benchmarks, which name theirs.',
       }),
     ),
+    node_reason: nullable(
+      Type.String({
+        description:
+          'Why it got its node, and what up to six others lacked; null: it has none yet, or some member was of an older version.',
+      }),
+    ),
+    receipt: nullable(Receipt),
     race: nullable(Race),
     rival_of: nullable(
       Type.String({ description: 'Id of the run at which this is a second attempt; null: it is none.' }),
@@ -284,6 +307,14 @@ export const RunDetail = Type.Object(
         waits: null,
         ways_reason:
           '3 ways keep it within 5 % of its time with the whole cache; 1 more was free and helps it',
+        node_reason: 'alpha had room for it; beta had too few ways free',
+        receipt: {
+          alone_seconds: 0.014,
+          alone_least_seconds: 0.012,
+          alone_most_seconds: 0.015,
+          sharing_cost_seconds: 0.001,
+          basis: 'nothing held it to its ways, and it shared the cache with 1 other run on average',
+        },
         race: null,
         rival_of: null,
         result: resultExample,
@@ -376,6 +407,8 @@ export const presentRunDetail = (view: RunView): RunDetailJson => ({
   ...presentRun(view),
   waits: presentWait(view),
   ways_reason: whyWays(view.run),
+  node_reason: view.run.assignment?.reason ?? null,
+  receipt: presentReceipt(view),
   race: presentRace(view.run),
   rival_of: view.run.spec.rivalOf?.runId ?? null,
   result: isTerminal(view.run) ? presentResult(view) : null,
@@ -385,6 +418,17 @@ function presentWait({ waits }: RunView): RunDetailJson['waits'] {
   if (!waits) return null;
   const { ahead, why, turnInMs } = waits;
   return { ahead, why, turn_in_seconds: turnInMs === undefined ? null : Math.ceil(turnInMs / 1000) };
+}
+
+function presentReceipt({ receipt }: RunView): RunDetailJson['receipt'] {
+  if (!receipt) return null;
+  return {
+    alone_seconds: receipt.aloneSeconds,
+    alone_least_seconds: receipt.leastSeconds,
+    alone_most_seconds: receipt.mostSeconds,
+    sharing_cost_seconds: receipt.tookSeconds - receipt.aloneSeconds,
+    basis: receipt.basis,
+  };
 }
 
 function presentRace(run: Run): RunDetailJson['race'] {

@@ -251,6 +251,8 @@ export const run: RunDetail = {
   race: null,
   rival_of: null,
   ways_reason: null,
+  node_reason: null,
+  receipt: null,
   attempts: 1,
   created_at: '2025-01-31T12:00:00.000Z',
   assigned_at: '2025-01-31T12:00:00.002Z',

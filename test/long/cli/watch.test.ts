@@ -80,6 +80,8 @@ test('one that never began says why, and --json tells all about it', async () =>
     finished_at: run.finished_at,
     waits: null,
     ways_reason: null,
+    node_reason: null,
+    receipt: null,
     error: 'it was cancelled',
   };
   await using node = await FakeNode.start({

@@ -164,7 +164,7 @@ describe('a master with nothing else to do', () => {
     );
     await pass();
     await work();
-    assert.equal(sizes().length, 3, 'now it is known');
+    assert.equal(sizes().length, 4, 'now it is known');
     assert.deepEqual(lines, ['profiled in the background']);
   });
 

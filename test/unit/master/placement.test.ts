@@ -9,6 +9,7 @@ import { Shares } from '../../../node/master/shares.ts';
 import { WaitingRuns } from '../../../node/master/waiting-runs.ts';
 import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, shareOf, specOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { spec } from '../state/fixtures.ts';
@@ -310,4 +311,41 @@ test('of many domains all are looked at a few times a second, of few each time',
     }
     assert.equal(looked, looks);
   }
+});
+
+describe('what a plan looks at', () => {
+  test('of many runs that have no use for the room that there is, one; and at who waits behind them', () => {
+    const options = { nowMs: 0, starvationMs: 1, kindOf: ({ spec: { command } }: Run) => command };
+    const finds = ({ needs }: Pick<RunSpec, 'needs'>): boolean => needs === undefined;
+    for (const wish of [{ command: 'ruby' }, { needs: { cpus: 9 } }]) {
+      const tenants = { get: () => undefined, wayMsOn: () => 0 };
+      const waiting = new WaitingRuns(new Shares({ tenants, clock: new FakeClock() }));
+      for (let run = 0; run < 100; run += 1)
+        waiting.put(createRun(spec(`r${run}`, { ways: 1, ...wish }), null));
+      waiting.put(queuedRun('last', 1));
+      const seen: string[] = [];
+      const unfitFor = ({ spec: { id, command } }: Run) => {
+        seen.push(id);
+        return new Set(command === 'ruby' ? ['idle'] : []);
+      };
+      const rules = { ...options, unfitFor, room: { hasRoom: finds, couldHold: finds } };
+      const plan = () => planQueue(waiting.queue(), [domain('idle', 16), domain('full', 0)], rules);
+      assert.deepEqual(
+        plan().map(({ run }) => run.spec.id),
+        ['last'],
+      );
+      seen.length = 0;
+      plan();
+      assert.deepEqual(seen, ['r0', 'last']);
+    }
+  });
+
+  test('of many nodes where others are in its way a few, the emptiest among them', () => {
+    const domains = Array.from({ length: 1000 }, (_, at) => domain(`n${at}`, at === 500 ? 12 : 8));
+    const seen = new Set<string>();
+    const penaltyFor = () => (node: string) => (seen.add(node) && node === 'n500' ? 0.25 : 0.5);
+    const [step] = planQueue([queuedRun('r', 1)], domains, { nowMs: 0, starvationMs: 1, penaltyFor });
+    assert.equal(step?.placement.node, 'n500');
+    assert.ok(seen.size < 20, `${seen.size}`);
+  });
 });

@@ -23,7 +23,7 @@ const loud = (byte: number, fence = FENCE): AttemptReport => ({
 });
 
 /** A desk of one run that is placed on WORKER. `replicate` may be made to wait, or to fail. */
-function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = false, keepsCancelled = false) {
+function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = false, isKnownToAll = false) {
   const { tables, apply } = tablesWithTask();
   const proposed: string[] = [];
   const ingested: string[] = [];
@@ -45,7 +45,7 @@ function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = fals
     },
     replicate,
     mayMove: () => mayMove,
-    keepsCancelled: () => keepsCancelled,
+    isKnownToAll: () => isKnownToAll,
     clock: new FakeClock(),
     logger: silentLogger,
   });
@@ -214,7 +214,7 @@ test('of an attempt only the node that carries it out may tell', async () => {
     shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
     replicate: async () => succeed(undefined),
     mayMove: () => false,
-    keepsCancelled: () => false,
+    isKnownToAll: () => false,
     clock: new FakeClock(),
     logger: silentLogger,
   });
@@ -233,4 +233,18 @@ test('of an attempt only the node that carries it out may tell', async () => {
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   assert.equal((await desk.report(WORKER, REPORT)).type, 'ok');
   assert.equal(tables.run(runId)?.state, 'succeeded');
+});
+
+test('how many neighbours a run had is kept once all members would', async () => {
+  for (const isKept of [true, false]) {
+    const { desk, tables } = deskWith(async () => succeed(undefined), false, isKept);
+    await desk.report(WORKER, {
+      ...loud(1),
+      result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
+    });
+    assert.deepEqual(
+      [tables.run(runId)?.state, tables.run(runId)?.result?.neighbours],
+      ['succeeded', isKept ? 1.5 : undefined],
+    );
+  }
 });

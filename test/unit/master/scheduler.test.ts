@@ -96,7 +96,7 @@ function setUp(
       board.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
   };
   scheduler.start();
-  return { tables, apply, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
+  return { tables, apply, board, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
 }
 
 test('a drained node gets no runs, and what a stopping one refuses does not count', async () => {
@@ -1123,4 +1123,119 @@ test('who waits is told when its turn comes, by the pace of those before it, unl
     await settled();
   }
   assert.deepEqual(['r5', 'r8', 'picky'].map(turnOf), [2000, 8000, undefined]);
+});
+
+/** Nodes named a, b and so on. */
+function named(...changes: readonly Partial<CapacityNotice>[]) {
+  const marks = { keepsReasons: true, keepsTenants: true, keepsNeeds: true, keepsPreferences: true } as const;
+  const nodes = changes.map((each, at) => {
+    const name = String.fromCharCode(97 + at);
+    return { ...notice(peerId(name)), ...marks, name, labels: [name], memoryBytes: 2 ** 30, ...each };
+  });
+  const bench = setUp({ nodes });
+  for (const { node, name } of nodes)
+    bench.apply({ type: 'member-put', member: { ...memberOf(node), name } });
+  let made = 0;
+  /** @returns why it has its node, or why it waits */
+  const place = async (wish: Partial<RunSpec> = {}): Promise<string> => {
+    const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
+    assert.ok(answer.ok);
+    return answer.value.assignment?.reason ?? bench.scheduler.waitOf(answer.value)?.why ?? '';
+  };
+  return { ...bench, nodes, place };
+}
+
+describe('why a run has its node', () => {
+  const having = (ways: number, cpus = 4) => ({ domains: notice(NODE_A, ways, cpus).domains });
+
+  test('tells what each of the others lacked', async () => {
+    const { place } = named(having(8), {}, having(16, 1), { takesRuns: false }, { memoryBytes: 1 }, {});
+    await place({ requires: ['b'], ways: 14 });
+    assert.equal(
+      await place({ requires: ['c'] }),
+      'c had room for it; a, b, e, f lacked a label that it requires; d took no runs',
+    );
+    assert.deepEqual((await place({ ways: 4, needs: { memoryBytes: 2 ** 24 } })).split('; '), [
+      'a had room for it',
+      'b had too few ways free',
+      'c had no CPU free',
+      'd took no runs',
+      'e had too little memory for it',
+      'f had more ways free, which are left for larger runs',
+    ]);
+  });
+
+  test('tells what spoke against those with room', async () => {
+    const { place } = named({}, {});
+    assert.match(await place(), /; . had room as well$/);
+    assert.match(await place({ prefers: ['a'], spread: true }), /; b lacked a label that it prefers$/);
+    assert.match(await place({ spread: true }), /; a had more runs of its task$/);
+  });
+
+  test('is short however many there are, and left out while a member would drop it', async () => {
+    assert.match(await named(...Array(20).fill({})).place(), /; nothing is kept of 13 other nodes$/);
+    const answer = await setUp().scheduler.admit(spec('r'));
+    assert.ok(answer.ok && answer.value.assignment && !('reason' in answer.value.assignment));
+  });
+});
+
+describe('a node that says that it lacks an interpreter', () => {
+  const ruby = { command: 'ruby -w', ways: 16 };
+
+  test('gets none of its runs until it has it, and others meanwhile', async () => {
+    const { place, scheduler, apply, board, nodes, tables } = named({}, { missingInterpreters: ['ruby'] });
+    assert.equal(await place(ruby), 'a had room for it; b could not start its program');
+    assert.equal(scheduler.trouble, null);
+    apply(finish('r1'));
+    assert.match(scheduler.trouble ?? '', /^b can't start ruby, and others can: /);
+    await place(ruby);
+    assert.match(await place(ruby), /LLC domain 0 of a, has 0 ways/);
+    assert.match(await place({ ways: 16 }), /^b had room/);
+    apply(finish('r4'));
+    board.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
+    scheduler.pump();
+    assert.deepEqual([tables.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
+  });
+
+  test('gets those that can go nowhere else: they fail there and say why, rather than wait for ever', async () => {
+    const { place } = named({}, { missingInterpreters: ['ruby'] });
+    assert.match(await place({ ...ruby, requires: ['b'] }), /^b had room/);
+  });
+});
+
+test('runs that move much memory with their ways go apart, and others fill one node first', async () => {
+  const { place, apply } = named({}, {});
+  const points = [
+    { ways: 1, seconds: [2], bandwidthBytesPerSecond: 8e9 },
+    { ways: 4, seconds: [1], bandwidthBytesPerSecond: 1e8 },
+  ];
+  apply({
+    type: 'profile-put',
+    profile: {
+      ...{ taskId: TASK.id, command: 'python3', wayBytes: 1, points },
+      ...{
+        inputSize: 1,
+        profiler: 'resctrl',
+        note: null,
+        ways: 16,
+        cpuModel: 'any',
+        node: NODE_A,
+        measuredAtMs: 1,
+      },
+    },
+  });
+  await place({ prefers: ['a'] });
+  assert.match(await place({ ways: 4 }), /^a had room/);
+  assert.equal(await place(), 'b had room for it; a had more memory traffic');
+  await place({ prefers: ['a'] });
+  for (const id of ['r1', 'r4']) apply(finish(id));
+  assert.equal(await place(), 'a had room for it; b had more memory traffic');
+});
+
+test('a run that wants more ways than a domain has starts as soon as that is empty', async () => {
+  const { scheduler, tables, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
+  for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 16 }));
+  apply(finish('r1'));
+  scheduler.pump();
+  assert.equal(tables.run('r2')?.assignment?.ways, 8);
 });

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { neededBandwidth } from '../../../node/master/bandwidth.ts';
 import type { DomainOffer } from '../../../node/master/offers.ts';
 import { RunService } from '../../../node/master/run-service.ts';
-import { neededBandwidth, WayPlanner } from '../../../node/master/way-planner.ts';
+import { WayPlanner } from '../../../node/master/way-planner.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, Predictor } from '../../../predictor/types.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';

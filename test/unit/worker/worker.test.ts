@@ -71,6 +71,7 @@ describe('Worker', () => {
           stderr: { bytes: new Uint8Array(), truncated: false },
           executionTimeNs: 7,
           usage: USAGE,
+          neighbours: 0,
           measurement: null,
           warm: false,
           preparedAtMs: 1_699_999_999_998,
