@@ -1,10 +1,11 @@
-/** The scheduler of this program over the runs of a cluster that has other machines than it had. */
-import type { Command } from 'commander';
+/** The scheduler of this program over the runs of a cluster that has other machines than it had, or another policy. */
+import { type Command, Option } from 'commander';
 import type { Worker } from '../../client/index.ts';
 import type { DomainOffer } from '../../node/master/offers.ts';
-import { type Replay, replay } from '../../node/master/replay.ts';
+import { POLICIES, type Policy, type Replay, replay } from '../../node/master/replay.ts';
 import { MAX_WAYS } from '../../protocols/schema/fields.ts';
 import { MAX_KEPT_RUNS } from '../../protocols/schema/run.ts';
+import { mean } from '../../protocols/schema/statistics.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';
@@ -13,7 +14,15 @@ import { show } from '../output.ts';
 import { domainsOf, pastOf, rulesOf, waitOf } from '../replay-input.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
+/** Of so many tenants the table tells; --json of all. */
+const SHOWN_TENANTS = 8;
+
 const MORE = `
+Policies:
+  first-come   one queue: no tenants, quotas or priorities
+  least-ways   each run gets the ways that it needs, and none that only help
+  whole-cache  each run has an LLC domain for itself
+
 What it can't know: how much faster or slower a run would be with other ways or
 on another CPU (each takes as long as it took), what nobody submitted because it
 was slow, and nodes that came, went or were drained meanwhile. Benchmarks,
@@ -26,6 +35,7 @@ export function registerWhatIf(program: Command): void {
     .option('--add-node <waysxcpus>', 'one node more, such as 16x8; may be repeated', takeNode)
     .option('--remove-node <name>', 'without this node; may be repeated', takeName)
     .option('--more-ways <n>', 'so many ways more in each cache; -1: one fewer', takeWays)
+    .addOption(new Option('--policy <name>', 'by this policy').choices(Object.keys(POLICIES)))
     .addHelpText('after', MORE)
     .action(whatIf);
 }
@@ -39,6 +49,7 @@ interface WhatIfFlags extends ApiFlags {
   readonly addNode?: readonly Size[];
   readonly removeNode?: readonly string[];
   readonly moreWays?: number;
+  readonly policy?: Policy;
 }
 
 function takeNode(written: string, before: readonly Size[] = []): readonly Size[] {
@@ -66,11 +77,13 @@ async function whatIf(flags: WhatIfFlags): Promise<void> {
   const then = changed(now, members, flags);
   const rules = await rulesOf(client);
   const waited = runs.flatMap(waitOf).sort((left, right) => left - right);
+  const byTenant = [...Map.groupBy(runs, ({ tenant }) => tenant)];
+  const tenantWaitsMs = new Map(byTenant.map(([tenant, own]) => [tenant, own.flatMap(waitOf)]));
   const answer = {
     runs: past.length,
-    recorded: summary({ waitsMs: waited, unplaced: 0, lastsMs: 0, waysInUse: 0 }),
+    recorded: summary({ waitsMs: waited, tenantWaitsMs, unplaced: 0, lastsMs: 0, waysInUse: 0 }),
     replayed: summary(replay(past, now, rules)),
-    otherwise: summary(replay(past, then, rules)),
+    otherwise: summary(replay(past, then, rules, flags.policy)),
   };
   show(flags, answer, (found) => describe(found, flags));
 }
@@ -83,17 +96,22 @@ interface Answer {
   readonly otherwise: Summary;
 }
 
-function summary({ waitsMs, unplaced, lastsMs, waysInUse }: Replay) {
+function summary({ waitsMs, tenantWaitsMs, unplaced, lastsMs, waysInUse }: Replay) {
   const at = (share: number): number => (waitsMs[Math.ceil(share * waitsMs.length) - 1] ?? 0) / 1000;
-  const sum = waitsMs.reduce((total, each) => total + each, 0);
+  const meanOf = (ms: readonly number[]): number => (ms.length === 0 ? 0 : mean(ms) / 1000);
   return {
-    mean_wait_seconds: waitsMs.length === 0 ? 0 : sum / waitsMs.length / 1000,
+    mean_wait_seconds: meanOf(waitsMs),
     median_wait_seconds: at(0.5),
     p95_wait_seconds: at(0.95),
     longest_wait_seconds: at(1),
     lasts_seconds: lastsMs / 1000,
     ways_in_use: waysInUse,
     never_placed: unplaced,
+    tenants: [...tenantWaitsMs].map(([name, ms]) => ({
+      name,
+      runs: ms.length,
+      mean_wait_seconds: meanOf(ms),
+    })),
   };
 }
 
@@ -108,8 +126,21 @@ const ROWS: readonly Row[] = [
   ['found no place', (each) => String(each.never_placed), false],
 ];
 
+/** Of those with the most runs, where there are several: an order that costs all nothing may cost one of them much. */
+function tenantRows({ tenants }: Summary): readonly Row[] {
+  if (tenants.length < 2) return [];
+  const busiest = tenants.toSorted((left, right) => right.runs - left.runs).slice(0, SHOWN_TENANTS);
+  return busiest.map(({ name }) => {
+    const waited = (of: Summary): string => {
+      const own = of.tenants.find((each) => each.name === name);
+      return own?.runs ? formatSeconds(own.mean_wait_seconds) : '';
+    };
+    return [`${name} waited, mean`, waited, true];
+  });
+}
+
 function describe({ runs, recorded, replayed, otherwise }: Answer, flags: WhatIfFlags): readonly string[] {
-  const isSame = (flags.addNode ?? flags.removeNode ?? flags.moreWays) === undefined;
+  const isSame = (flags.addNode ?? flags.removeNode ?? flags.moreWays ?? flags.policy) === undefined;
   const columns: readonly Column<Row>[] = [
     { title: plural(runs, 'run').toUpperCase(), value: ([name]) => name },
     { title: 'WAS', value: ([, value, isRecorded]) => (isRecorded ? value(recorded) : ''), align: 'right' },
@@ -119,9 +150,9 @@ function describe({ runs, recorded, replayed, otherwise }: Answer, flags: WhatIf
       : [{ title: 'OTHERWISE', value: ([, value]: Row) => value(otherwise), align: 'right' } as const]),
   ];
   const hint = isSame
-    ? 'These are the nodes that there are: --add-node, --remove-node and --more-ways change them.'
+    ? 'These are the nodes that there are: --add-node, --remove-node and --more-ways change them, and --policy who gets what.'
     : 'Compare OTHERWISE with REPLAYED: each run takes as long as it took, whatever its ways and CPU.';
-  return [...formatTable(ROWS, columns), '', ...wrap(hint)];
+  return [...formatTable([...ROWS, ...tenantRows(replayed)], columns), '', ...wrap(hint)];
 }
 
 function changed(

@@ -2,15 +2,30 @@
  * What became of runs on other machines: they come when they came and take as long as they took, and who is next, and
  * where, is decided by the parts that decide it for the master. Pure: time passes from one event to the next.
  */
-import type { Run } from '../../protocols/schema/run.ts';
+
+import { MAX_WAYS } from '../../protocols/schema/fields.ts';
+import type { Run, RunSpec } from '../../protocols/schema/run.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { Heap, type Heaped } from '../heap.ts';
 import type { Placement } from '../state/lent-ways.ts';
 import { FunctionLimits, type FunctionLimitsDependencies } from './function-limits.ts';
 import { Offers } from './offer-index.ts';
-import type { DomainOffer } from './offers.ts';
+import { type DomainOffer, leastWays } from './offers.ts';
 import { planQueue } from './placement.ts';
 import { Shares, type SharesDependencies } from './shares.ts';
 import { STARVATION_MS, WaitingRuns } from './waiting-runs.ts';
+
+/**
+ * What a run would have asked for. None gives it fewer ways than keep it within its allowed slowdown, so that it would
+ * have taken about as long as it took.
+ */
+export const POLICIES = {
+  fsched: (spec) => spec,
+  'first-come': ({ tenant: _tenant, priority: _priority, ...spec }) => spec,
+  'least-ways': (spec) => ({ ...spec, ways: leastWays(spec) }),
+  'whole-cache': (spec) => ({ ...spec, ways: MAX_WAYS, choice: null }),
+} as const satisfies Record<string, (spec: RunSpec) => RunSpec>;
+export type Policy = keyof typeof POLICIES;
 
 export interface PastRun {
   /** As it was when it came. */
@@ -27,6 +42,8 @@ export interface ReplayDependencies extends FunctionLimitsDependencies {
 export interface Replay {
   /** Of each run that found a place, ascending. */
   readonly waitsMs: readonly number[];
+  /** The same by tenant, in any order. */
+  readonly tenantWaitsMs: ReadonlyMap<string, readonly number[]>;
   /** Runs for which there never was one. */
   readonly unplaced: number;
   /** From the first that came to the last that ended. */
@@ -46,17 +63,20 @@ export function replay(
   past: readonly PastRun[],
   domains: readonly DomainOffer[],
   { tenants, tables }: ReplayDependencies,
+  policy: Policy = 'fsched',
 ): Replay {
   let nowMs = past[0]?.run.spec.createdAtMs ?? 0;
   const beganAtMs = nowMs;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
-  const shares = new Shares({ tenants: { ...tenants, wayMsOn: () => 0 }, clock });
+  // All count as one tenant then, whose limits are not meant for them.
+  const get = (name: string) => (policy === 'first-come' ? undefined : tenants.get(name));
+  const shares = new Shares({ tenants: { get, wayMsOn: () => 0 }, clock });
   const limits = new FunctionLimits({ tables });
   const waiting = new WaitingRuns(shares, limits);
   const offers = new Offers(domains);
   const endings = new Heap<Ending>((left, right) => left.atMs < right.atMs);
   const byId = new Map(past.map((each) => [each.run.spec.id, each]));
-  const waitsMs: number[] = [];
+  const tenantWaitsMs = new Map<string, number[]>(past.map(({ run }) => [tenantOf(run.spec), []]));
   let wayMs = 0;
 
   const end = ({ past: { run, tookMs }, placement }: Ending): void => {
@@ -73,7 +93,7 @@ export function replay(
       if (found === undefined) continue;
       shares.hold(run.spec, placement.ways);
       limits.hold(run.spec);
-      waitsMs.push(nowMs - run.spec.createdAtMs);
+      tenantWaitsMs.get(tenantOf(found.run.spec))?.push(nowMs - run.spec.createdAtMs);
       endings.add({ atMs: nowMs + found.tookMs, past: found, placement, place: -1 });
     }
   };
@@ -90,14 +110,16 @@ export function replay(
     } else {
       nowMs = Math.max(nowMs, comesAtMs);
       const come = past[next++];
-      if (come !== undefined) waiting.put(come.run);
+      if (come !== undefined) waiting.put({ ...come.run, spec: POLICIES[policy](come.run.spec) });
     }
     start();
   }
+  const waitsMs = [...tenantWaitsMs.values()].flat();
   const lastsMs = nowMs - beganAtMs;
   const allWays = domains.reduce((sum, { ways }) => sum + ways, 0);
   return {
     waitsMs: waitsMs.sort((left, right) => left - right),
+    tenantWaitsMs,
     unplaced: past.length - waitsMs.length,
     lastsMs,
     waysInUse: lastsMs === 0 || allWays === 0 ? 0 : wayMs / (lastsMs * allWays),

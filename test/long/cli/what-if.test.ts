@@ -47,9 +47,28 @@ test('what-if tells how long runs would have waited with a node more, and withou
 test('what-if refuses what makes no sense', async () => {
   for (const [args, exitCode] of [
     [['--add-node', '16'], 2],
+    [['--policy', 'lottery'], 2],
     [['--more-ways', 'many'], 2],
     [['--remove-node', 'nobody'], 6],
   ] as const)
     assert.equal((await whatIf(args)).exitCode, exitCode, args.join(' '));
   assert.match((await whatIf([], [])).stderr, /no run is over yet/);
+});
+
+test('what-if tells what another policy would have done, and to whom', async () => {
+  const waits = async (policy: string, past = runs) => {
+    const { replayed, otherwise } = JSON.parse((await whatIf(['--policy', policy, '--json'], past)).stdout);
+    return [replayed.mean_wait_seconds, otherwise.mean_wait_seconds];
+  };
+  assert.deepEqual(await waits('whole-cache'), [0.5, 1.5]);
+  const model = { expected_slowdown: 1, at_most: 1, max_slowdown: 1.05, model: 'neural', model_version: 0 };
+  const greedy = runs.map((each) => ({ ...each, choice: { ...model, needed: 2, ways: 16 } }));
+  assert.deepEqual(await waits('least-ways', greedy), [1.5, 0.5]);
+
+  const flood = [...runs, ...runs].map((each, index) => ({
+    ...each,
+    ...{ run_id: `r${index}`, tenant: index === 0 ? 'modest' : 'flood' },
+  }));
+  const { stdout } = await whatIf(['--policy', 'first-come'], flood);
+  assert.match(stdout, /modest waited, mean +1.00 s +1.00 s +3.00 s/);
 });

@@ -24,12 +24,19 @@ test('on one node runs wait the longer the more have come, on two none does', ()
   const alone = replay(steady(5), [domain('a')], FREE);
   assert.deepEqual(alone, {
     waitsMs: [0, 1_000, 2_000, 3_000, 4_000],
+    tenantWaitsMs: new Map([['default', [0, 1000, 2000, 3000, 4000]]]),
     unplaced: 0,
     lastsMs: 10_000,
     waysInUse: 1,
   });
   const both = replay(steady(5), [domain('a'), domain('b')], FREE);
-  assert.deepEqual(both, { waitsMs: [0, 0, 0, 0, 0], unplaced: 0, lastsMs: 6_000, waysInUse: 10 / 12 });
+  assert.deepEqual(both, {
+    waitsMs: [0, 0, 0, 0, 0],
+    unplaced: 0,
+    tenantWaitsMs: new Map([['default', [0, 0, 0, 0, 0]]]),
+    lastsMs: 6_000,
+    waysInUse: 10 / 12,
+  });
 });
 
 test('what functions may have holds there too', () => {
@@ -41,7 +48,13 @@ test('what functions may have holds there too', () => {
 test('runs for which there is no place are counted, and nothing is made of nothing', () => {
   const { unplaced, waitsMs } = replay(steady(2, { requires: ['gpu'] }), [domain('a')], FREE);
   assert.deepEqual([unplaced, waitsMs], [2, []]);
-  assert.deepEqual(replay([], [], FREE), { waitsMs: [], unplaced: 0, lastsMs: 0, waysInUse: 0 });
+  assert.deepEqual(replay([], [], FREE), {
+    waitsMs: [],
+    tenantWaitsMs: new Map(),
+    unplaced: 0,
+    lastsMs: 0,
+    waysInUse: 0,
+  });
 });
 
 test('runs that share a pool leave as much room as they found', () => {
