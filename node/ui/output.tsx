@@ -15,19 +15,24 @@ export interface OutputProps {
 export function Output({ id, stream, isOver }: OutputProps) {
   const [text, setText] = useState('');
   const [trouble, setTrouble] = useState<string | null>(null);
+  const [isRead, setRead] = useState(false);
   useEffect(() => {
     const gone = new AbortController();
     setText('');
     setTrouble(null);
-    follow(id, stream, gone.signal, (more) =>
-      setText((before) => (before + more).slice(-MOST_LETTERS)),
-    ).catch((error) => {
-      if (!gone.signal.aborted) setTrouble(wordsOf(error));
-    });
+    setRead(false);
+    follow(id, stream, gone.signal, (more) => setText((before) => (before + more).slice(-MOST_LETTERS))).then(
+      () => {
+        if (!gone.signal.aborted) setRead(true);
+      },
+      (error) => {
+        if (!gone.signal.aborted) setTrouble(wordsOf(error));
+      },
+    );
     return () => gone.abort();
   }, [id, stream]);
   if (text === '' && (isOver || stream === 'stderr') && trouble === null)
-    return stream === 'stderr' ? null : <p class="soft">It wrote nothing to standard output.</p>;
+    return stream === 'stderr' || !isRead ? null : <p class="soft">It wrote nothing to standard output.</p>;
   const title = stream === 'stdout' ? 'Standard output' : 'Standard error';
   return (
     <section class="output" aria-labelledby={`${stream}-title`}>
