@@ -12,12 +12,15 @@ import { describeChoice } from '../run-result.ts';
 import { type Column, formatPairs, formatTable, type Pair } from '../table.ts';
 
 export function registerRuns(program: Command): void {
-  withStaleOption(withApiOptions(program.command('runs [run]')))
+  const runs = withStaleOption(withApiOptions(program.command('runs [run]')))
     .description('runs, newest first; or all about one run')
     .option('--state <state>', 'only runs in this state, such as queued, running or failed')
     .option('--task <task>', 'only runs of this task')
     .option('--limit <n>', 'at most this many', '20')
     .action(showRuns);
+  withStaleOption(withApiOptions(runs.command('show <run>')))
+    .description('all about one run: why there, why so many ways, what sharing cost')
+    .action((run: string, _flags, command: Command) => showRuns(run, command.optsWithGlobals()));
 }
 
 interface RunsFlags extends ApiFlags {

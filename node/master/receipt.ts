@@ -17,7 +17,7 @@ export interface Receipt {
   readonly basis: string;
 }
 
-type Believed = Pick<Prediction, 'slowdown' | 'quantiles'>;
+type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
 
 /**
  * Null: it is no run that has succeeded, or nobody knows how much cache it had, or what that does to it.
@@ -33,8 +33,14 @@ export function receiptOf(
   const believed = had.fewest >= result.llc.ways ? FLAT : believedOn(result.llc);
   if (!believed?.slowdown.length) return null;
   const tookSeconds = result.executionTimeNs / 1e9;
+  // A simulator counts instructions: of the time in which a program sleeps or waits its curve says nothing.
+  const { usage } = result;
+  const busy =
+    believed.calibration && usage
+      ? Math.min(tookSeconds, (usage.userNs + usage.systemNs) / 1e9)
+      : tookSeconds;
   const alone = (ways: number, level: number): number =>
-    tookSeconds / (quantileCurve(believed, level)[ways - 1] ?? 1);
+    tookSeconds - busy * (1 - 1 / (quantileCurve(believed, level)[ways - 1] ?? 1));
   return {
     tookSeconds,
     aloneSeconds: alone(had.likely, 0.5),

@@ -11,7 +11,10 @@ export function describeReceipt(receipt: NonNullable<RunDetail['receipt']>): {
   const [least, most] = [receipt.alone_least_seconds, receipt.alone_most_seconds].map((each) =>
     formatSeconds(each),
   );
-  const lost = cost > 0 ? `about ${formatSeconds(cost)} of its ${formatSeconds(alone + cost)}` : 'nothing';
+  const lost =
+    cost > 0
+      ? `about ${formatSeconds(cost)} of its ${formatSeconds(alone + cost)} for lack of cache`
+      : 'none';
   const band = least === most ? '' : ` (${least} to ${most})`;
   return { alone: `${formatSeconds(alone)}${band} with the whole cache`, cost: `${lost}: ${basis}` };
 }

@@ -299,6 +299,7 @@ describe('tables', () => {
     ['task', 'show', 'sort'],
     ['runs'],
     ['runs', 'run123'],
+    ['runs', 'show', 'run123'],
   ];
   for (const args of COMMANDS) {
     test(`${args.join(' ')} fits 80 columns, without colours in a pipe`, async () => {
@@ -343,6 +344,16 @@ describe('tables', () => {
     assert.equal(await tell({ state: 'failed' }), `it took 61.0 s${why} came to nothing (fsched runs s1)`);
     const won = await tell({ state: 'succeeded', beaten_node: 'alpha' });
     assert.equal(won, `it took 61.0 s on alpha${why} succeeded first`);
+  });
+
+  test('runs: tells why there, and what sharing cost', async () => {
+    const band = { alone_seconds: 2, alone_least_seconds: 1.5, alone_most_seconds: 2.5 };
+    const receipt = { ...band, sharing_cost_seconds: 1, basis: 'it had 2 ways' };
+    const answer = { ...run, node_reason: 'alpha had room for it', receipt };
+    const { stdout } = await fsched(['runs', 'show', 'run123'], { 'GET /runs/run123': [200, answer] });
+    assert.match(stdout, /^why there +alpha had room for it$/m);
+    assert.match(stdout, /^alone +2.00 s \(1.50 s to 2.50 s\) with the whole cache$/m);
+    assert.match(stdout, /^sharing cost +about 1.00 s of its 3.00 s for lack of cache: it had 2 ways$/m);
   });
 
   test('runs: says how many more there are', async () => {

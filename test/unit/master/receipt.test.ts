@@ -23,7 +23,10 @@ const ran = (changes: Partial<RunResult>): Run => ({
 
 function alone(changes: Partial<RunResult>, isKnown = true) {
   const receipt = receiptOf(ran(changes), () => (isKnown ? BELIEVED : undefined));
-  return receipt && [receipt.leastSeconds, receipt.aloneSeconds, receipt.mostSeconds];
+  return (
+    receipt &&
+    [receipt.leastSeconds, receipt.aloneSeconds, receipt.mostSeconds].map((each) => Number(each.toFixed(9)))
+  );
 }
 
 describe('the receipt of a run', () => {
@@ -40,6 +43,12 @@ describe('the receipt of a run', () => {
 
   test('that had the whole cache is its own time, even without a curve', () => {
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 0 }, false), [12, 12, 12]);
+  });
+
+  test('by a simulated curve leaves the time as it is in which it had no CPU', () => {
+    const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
+    const simulated = { ...BELIEVED, calibration: { price: 1, aim: 0.5, runs: 0 } };
+    assert.equal(receiptOf(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds, 10);
   });
 
   test('is not made up', () => {

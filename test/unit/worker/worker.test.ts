@@ -410,3 +410,18 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), []);
   });
 });
+
+test('a result tells how many other programs were in its cache', async () => {
+  await using bench = await WorkerBench.create();
+  await bench.dispatch();
+  await bench.dispatch({ runId: 'r2' });
+  for (const program of bench.launcher.programs) {
+    bench.clock.advance(10);
+    program.finish();
+    await settled();
+  }
+  assert.deepEqual(
+    bench.reports.map(({ result }) => result?.neighbours),
+    [1, 0.5],
+  );
+});
