@@ -64,15 +64,14 @@ export class Misfits {
     }
   }
 
-  /** Nodes that the run goes to only if there is no other for it. */
-  for({ spec, unfit = [] }: Run): ReadonlySet<NodeId> {
+  /** Nodes that the run goes to only if there is no other for it; first those where it is surest to fail. */
+  for({ spec, unfit }: Run): readonly ReadonlySet<NodeId>[] {
     const program = programOf(spec);
     const told = this.#told.get(program)?.nodes ?? NONE;
-    if (this.#found.size === 0 && unfit.length === 0) return told;
+    if (this.#found.size === 0 && unfit === undefined) return [told];
     const now = this.#clock.monotonicMs();
     const found = [...this.#found.values()].filter((each) => each.program === program && each.untilMs > now);
-    const more = [...unfit, ...found.map(({ node }) => node)];
-    return more.length === 0 ? told : told.union(new Set(more));
+    return [told, new Set(unfit), new Set(found.map(({ node }) => node))];
   }
 
   /** What its operator must mend; null: nothing. */

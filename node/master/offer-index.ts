@@ -136,19 +136,22 @@ export class Offers {
     return nearest;
   }
 
-  /** Of each shelf up to `count` domains where the run could start now: those with the most ways free. */
+  /** Of each shelf a domain each of up to `count` nodes where the run could start now: those with the most ways free. */
   roomiest(demand: Demand, count: number, isOpen: IsOpen): DomainOffer[] {
     const least = leastWays(demand);
-    const found: DomainOffer[] = [];
+    const found = new Map<NodeId, DomainOffer>();
     for (const shelf of this.#shelves.values()) {
       const [levels, cost] = isSharing(demand) ? [shelf.sharing, 0] : [shelf.own, waysOn(shelf, least)];
-      const enough = found.length + count;
+      const enough = found.size + count;
       const isLast: IsOpen = (offer) =>
-        isFit(offer, demand, least) && isOpen(offer) && found.push(offer) === enough;
-      for (let free = levels.length - 1; free >= cost && found.length < enough; free--)
+        !found.has(offer.node) &&
+        isFit(offer, demand, least) &&
+        isOpen(offer) &&
+        found.set(offer.node, offer).size === enough;
+      for (let free = levels.length - 1; free >= cost && found.size < enough; free--)
         levels[free]?.firstOf(isLast, 1);
     }
-    return found;
+    return [...found.values()];
   }
 
   #pinned({ pinnedTo }: Demand, isOpen: IsOpen): DomainOffer | null {

@@ -28,8 +28,8 @@ export interface PlanOptions {
   readonly starvationMs: number;
   /** Runs that a node may still be given before it has taken those that it was. @default any number */
   readonly credit?: (node: NodeId) => number;
-  /** Nodes that a run goes to only where there is no other for it. @default none */
-  readonly unfitFor?: (run: Run) => ReadonlySet<NodeId>;
+  /** Nodes that a run goes to only where there is no other for it; the worst first. @default none */
+  readonly unfitFor?: (run: Run) => readonly ReadonlySet<NodeId>[];
   /** The same for runs for which the same nodes are unfit; null: it is like no other. @default null */
   readonly kindOf?: (run: Run) => string | null;
   /** Chooses among the nodes that have room, before best fit does. @default all are the same */
@@ -40,6 +40,8 @@ export interface PlanOptions {
   readonly kept?: Set<string>;
 }
 
+export type Avoided = Pick<ReadonlySet<NodeId>, 'has'>;
+
 export interface Step {
   readonly run: Run;
   readonly placement: Placement;
@@ -47,9 +49,9 @@ export interface Step {
 
 /** Of so many domains one more may be kept. */
 const DOMAINS_A_KEPT = 16;
-/** Of so many domains it is compared who else is there. */
+/** Of so many nodes it is compared who else is there. */
 const COMPARED = 16;
-const NONE: ReadonlySet<NodeId> = new Set();
+const NONE: Avoided = new Set();
 
 /**
  * Each run that starts, in the order of the queue; `offers` are less by it then. Runs that fit overtake one that doesn't.
@@ -149,17 +151,25 @@ export function whyNoPlace(
   return `it ${wish}, and the nearest to that, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
 }
 
-/** Nodes that a run leaves out: none where it would have to leave out all that could ever hold it. */
+/** Whether the run could start there if nobody else were. */
+export const couldHold = (spec: RunSpec, offer: DomainOffer, room: PlanOptions['room']): boolean =>
+  offer.takesRuns !== false && hasLabels(offer, spec) && room?.couldHold(spec, offer) !== false;
+
+/** Nodes that a run leaves out: each set of unfit ones in turn, unless no node would be left that could hold it. */
 export function avoidedBy(
   run: Run,
   offers: Offers,
   { unfitFor, room }: Pick<PlanOptions, 'unfitFor' | 'room'>,
-): ReadonlySet<NodeId> {
+): Avoided {
   const { spec } = run;
-  const unfit = unfitFor?.(run) ?? NONE;
-  if (unfit.size === 0 || spec.pinnedTo !== null) return NONE;
-  const could = (offer: DomainOffer): boolean =>
-    offer.takesRuns !== false && hasLabels(offer, spec) && room?.couldHold(spec, offer) !== false;
-  for (const node of offers.nodes()) if (!unfit.has(node) && offers.on(node).some(could)) return unfit;
-  return NONE;
+  if (unfitFor === undefined || spec.pinnedTo !== null) return NONE;
+  const leavesOne = (avoided: Avoided): boolean => {
+    for (const node of offers.nodes())
+      if (!avoided.has(node) && offers.on(node).some((offer) => couldHold(spec, offer, room))) return true;
+    return false;
+  };
+  return unfitFor(run).reduce<Avoided>((before, unfit) => {
+    const both = { has: (node: NodeId) => unfit.has(node) || before.has(node) };
+    return unfit.size > 0 && leavesOne(both) ? both : before;
+  }, NONE);
 }

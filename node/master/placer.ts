@@ -10,7 +10,15 @@ import { KeptRoom } from './kept-room.ts';
 import { type Misfits, programOf } from './misfits.ts';
 import type { Offers } from './offer-index.ts';
 import { type DomainOffer, keyOf } from './offers.ts';
-import { avoidedBy, type PlanOptions, planQueue, type Queue, type Step, whyNoPlace } from './placement.ts';
+import {
+  avoidedBy,
+  couldHold,
+  type PlanOptions,
+  planQueue,
+  type Queue,
+  type Step,
+  whyNoPlace,
+} from './placement.ts';
 import { Preferences } from './preferences.ts';
 import type { SlowNodes } from './slow-nodes.ts';
 import type { Suspects } from './suspects.ts';
@@ -49,7 +57,7 @@ export class Placer {
     this.#preferences = new Preferences(dependencies);
     this.#crowding = new Crowding(dependencies);
     this.#rules = {
-      unfitFor: (run) => (run.deaths ? misfits.for(run).union(suspects.keptFrom(run)) : misfits.for(run)),
+      unfitFor: (run) => [...misfits.for(run), suspects.keptFrom(run)],
       kindOf: (run) => (run.deaths || run.unfit ? null : programOf(run.spec)),
       penaltyFor: (spec) => this.#preferences.penaltyFor(spec),
       room: this.#room,
@@ -99,9 +107,17 @@ export class Placer {
       !kept.has(keyOf(offer)) &&
       this.#room.hasRoom(run.spec, offer) &&
       credit(offer.node) > 0 &&
-      !this.#rules.unfitFor?.(run).has(offer.node);
+      !this.#rules.unfitFor?.(run).some((unfit) => unfit.has(offer.node));
     for (const step of this.#crowding.plan(queue, { offers, isOpen }))
       yield this.#explained(step, offers(), kept, true);
+  }
+
+  /** Whether a node other than these could start the run, sooner or later. */
+  hasOther(run: Run, than: ReadonlySet<NodeId>): boolean {
+    const unfit = [than, ...this.#deps.misfits.for(run)];
+    const could = (offer: DomainOffer): boolean =>
+      couldHold(run.spec, offer, this.#room) && !unfit.some((nodes) => nodes.has(offer.node));
+    return this.#deps.offers().all.some(could);
   }
 
   /** What keeps a run from its place, as a clause; and whether there is one for it once others are over. */

@@ -115,7 +115,11 @@ export class Scheduler {
     this.#shares = new Shares({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
     this.#limits = new FunctionLimits(dependencies);
     this.#waiting = new WaitingRuns(this.#shares, this.#limits);
-    const suspects = new Suspects({ ...dependencies, offers: () => this.#book.current() });
+    const suspects = new Suspects({
+      ...dependencies,
+      offers: () => this.#book.current(),
+      hasOther: (run, than) => this.#placer.hasOther(run, than),
+    });
     this.#suspects = suspects;
     this.#deferred = new DeferredRuns({ ...dependencies, suspects, onReady: (run) => this.#follow(run) });
     this.#drain = new QueueDrain(dependencies.clock);

@@ -43,6 +43,8 @@ export function culpritOf(node: NodeId, runs: readonly Run[]): Run | null {
 export interface SuspectsDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
   readonly offers: () => Offers;
+  /** Whether a node other than these could start the run. */
+  readonly hasOther: (run: Run, than: ReadonlySet<NodeId>) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -67,7 +69,7 @@ export class Suspects {
     const { id } = run.spec;
     this.#placed.delete(id);
     if (!this.#waiting.has(id)) this.#waiting.set(id, this.#deps.clock.monotonicMs());
-    if (this.#sparesVoters(id) && !this.#hasOther(new Set([...deaths, ...this.#voters()])))
+    if (this.#sparesVoters(id) && !this.#deps.hasOther(run, new Set([...deaths, ...this.#voters()])))
       return 'its node died soon after it had started there, and the majority hangs on each of the others';
     if (deaths.length < SEVERAL) return null;
     if (this.#tried !== null && this.#tried !== id && !this.#isSettled(this.#tried))
@@ -118,11 +120,6 @@ export class Suspects {
     const sinceMs = this.#waiting.get(runId) ?? Number.NEGATIVE_INFINITY;
     const isNew = this.#deps.clock.monotonicMs() - sinceMs < RECOVERY_MS;
     return isNew && hangsOnEach(this.#deps.consensus.status());
-  }
-
-  /** Whether another node takes runs. */
-  #hasOther(than: ReadonlySet<NodeId>): boolean {
-    return this.#deps.offers().all.some(({ node, takesRuns }) => takesRuns !== false && !than.has(node));
   }
 }
 

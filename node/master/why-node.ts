@@ -5,7 +5,7 @@ import { plural } from '../format.ts';
 import type { KeptRoom } from './kept-room.ts';
 import type { Offers } from './offer-index.ts';
 import { costOn, type DomainOffer, hasLabels, isFit, keyOf, leastWays } from './offers.ts';
-import type { Step } from './placement.ts';
+import type { Avoided, Step } from './placement.ts';
 import type { Preferences } from './preferences.ts';
 
 /** Of no more nodes is it told: each run keeps these words, and none may cost a look at all nodes. */
@@ -17,7 +17,7 @@ export interface Circumstances {
   /** Whether it starts where there are too few ways for all. */
   readonly isCrowded: boolean;
   readonly kept: ReadonlySet<string>;
-  readonly avoided: ReadonlySet<NodeId>;
+  readonly avoided: Avoided;
   readonly credit: (node: NodeId) => number;
   readonly room: Pick<KeptRoom, 'hasRoom' | 'freeCpus'>;
   readonly preferences: Pick<Preferences, 'whyWorse'>;
@@ -62,7 +62,7 @@ function lackOf(node: NodeId, { run, placement }: Step, circumstances: Circumsta
   if (none((offer) => room.hasRoom(spec, offer))) return 'had too little memory for it';
   if (none((offer) => isFit(offer, spec, least))) return 'had too few ways free';
   if (none((offer) => !kept.has(keyOf(offer)))) return 'kept room for a run that had waited long';
-  if (credit(node) <= 0) return 'had not taken earlier runs';
+  if (credit(node) <= 0) return 'had refused earlier runs, or not answered yet';
   const worse = preferences.whyWorse(spec, node, placement.node);
   if (worse !== null) return worse;
   if (none((offer) => isFit(offer, spec))) return 'had fewer ways free than help it';

@@ -1,7 +1,7 @@
 /**
  * npm run bench:placement [-- --domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
- * What it takes to decide which run comes next and where: runs end one after the other, and the queue goes on. The parts
- * of the master are those of production; only the log is left out.
+ * What it takes to decide which run comes next and where: runs end one after the other, and the queue goes on. Queue,
+ * shares, limits and index are those of production; left out are the log, preferences, and the words of why there.
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';

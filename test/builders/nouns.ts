@@ -1,10 +1,12 @@
 /** Nouns for tests: each builder gives a whole one, and a test says only what it is about. */
+
 import { apiTokenHash, joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Dispatch } from '../../protocols/schema/attempt.ts';
 import type { CapacityNotice, DomainCapacity, RunShare } from '../../protocols/schema/capacity.ts';
 import type { Member, NewMember } from '../../protocols/schema/member.ts';
 import type { RunResult, RunSpec } from '../../protocols/schema/run.ts';
 import type { Schedule } from '../../protocols/schema/schedule.ts';
+import type { Profile } from '../../protocols/schema/task.ts';
 import type { ApiToken, JoinToken } from '../../protocols/schema/token.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
 
@@ -186,5 +188,11 @@ export const dispatchOf = (changes: Partial<Dispatch> = {}): Dispatch => ({
   ways: 4,
   measure: null,
   sensitive: true,
+  ...changes,
+});
+
+export const profileOf = (changes: Partial<Profile> & Pick<Profile, 'taskId'>): Profile => ({
+  ...{ inputSize: 1, command: 'python3', profiler: 'resctrl', note: null, ways: 16, wayBytes: 1 },
+  ...{ cpuModel: 'any', node: peerId('a'), points: [{ ways: 16, seconds: [1] }], measuredAtMs: 1 },
   ...changes,
 });

@@ -326,7 +326,7 @@ describe('what a plan looks at', () => {
       const seen: string[] = [];
       const unfitFor = ({ spec: { id, command } }: Run) => {
         seen.push(id);
-        return new Set(command === 'ruby' ? ['idle'] : []);
+        return [new Set(command === 'ruby' ? ['idle'] : [])];
       };
       const rules = { ...options, unfitFor, room: { hasRoom: finds, couldHold: finds } };
       const plan = () => planQueue(waiting.queue(), [domain('idle', 16), domain('full', 0)], rules);
@@ -348,4 +348,23 @@ describe('what a plan looks at', () => {
     assert.equal(step?.placement.node, 'n500');
     assert.ok(seen.size < 20, `${seen.size}`);
   });
+});
+
+test('a node with many domains does not hide those where fewer are in the way', () => {
+  const many = Array.from({ length: 24 }, (_, id) => domain('many', id === 0 ? 1 : 16, { domain: id }));
+  const options = {
+    nowMs: 0,
+    starvationMs: 1,
+    penaltyFor: () => (node: string) => (node === 'many' ? 0.5 : 0),
+  };
+  assert.equal(
+    planQueue([queuedRun('r', 1)], [domain('one', 8), ...many], options)[0]?.placement.node,
+    'one',
+  );
+});
+
+test('where something speaks against each node a run still leaves out the worst', () => {
+  const options = { nowMs: 0, starvationMs: 1, unfitFor: () => [new Set(['lacks']), new Set(['died'])] };
+  const [step] = planQueue([queuedRun('r', 1)], [domain('lacks', 1), domain('died', 16)], options);
+  assert.equal(step?.placement.node, 'died');
 });

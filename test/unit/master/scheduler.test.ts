@@ -16,7 +16,7 @@ import type { ControlRequest, ControlResponse } from '../../../protocols/schema/
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, type TenantLimits } from '../../../protocols/schema/tenant.ts';
-import { domainOf, memberOf, noticeOf, peerId, resultOf } from '../../builders/nouns.ts';
+import { domainOf, memberOf, noticeOf, peerId, profileOf, resultOf } from '../../builders/nouns.ts';
 import { emptyVault } from '../../support/empty-vault.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -1209,21 +1209,7 @@ test('runs that move much memory with their ways go apart, and others fill one n
     { ways: 1, seconds: [2], bandwidthBytesPerSecond: 8e9 },
     { ways: 4, seconds: [1], bandwidthBytesPerSecond: 1e8 },
   ];
-  apply({
-    type: 'profile-put',
-    profile: {
-      ...{ taskId: TASK.id, command: 'python3', wayBytes: 1, points },
-      ...{
-        inputSize: 1,
-        profiler: 'resctrl',
-        note: null,
-        ways: 16,
-        cpuModel: 'any',
-        node: NODE_A,
-        measuredAtMs: 1,
-      },
-    },
-  });
+  apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, points }) });
   await place({ prefers: ['a'] });
   assert.match(await place({ ways: 4 }), /^a had room/);
   assert.equal(await place(), 'b had room for it; a had more memory traffic');

@@ -27,6 +27,7 @@ class Machine {
   upSinceMs = 0;
   isUp = true;
   takesRuns = true;
+  missingInterpreters: readonly string[] = [];
 
   constructor(name: string) {
     this.id = peerId(name);
@@ -144,10 +145,13 @@ class World {
   }
 
   #tell(): void {
-    for (const { id, isUp, takesRuns } of this.machines) {
+    for (const { id, isUp, missingInterpreters, takesRuns } of this.machines) {
       const domain = domainOf({ cpus: Array.from({ length: WAYS }, (_, cpu) => cpu), ways: WAYS });
       const sequence = ++this.#notices;
-      if (isUp) this.#board.hear(noticeOf(id, { ...this.#marks, takesRuns, sequence, domains: [domain] }));
+      if (isUp)
+        this.#board.hear(
+          noticeOf(id, { ...this.#marks, missingInterpreters, takesRuns, sequence, domains: [domain] }),
+        );
     }
   }
 
@@ -270,4 +274,14 @@ test('nothing is kept of a death before all members know it', async () => {
   await world.submit('poison');
   await world.pass(14);
   assert.deepEqual([world.run('poison').attempts, world.run('poison').deaths], [2, undefined]);
+});
+
+test('it waits for the voters also where there is a node without a vote that could not start it', async () => {
+  const world = new World(['a', 'b', 'c'], ['a', 'b']);
+  world.machine('c').missingInterpreters = ['python3'];
+  await world.pass(1);
+  world.poison.add('poison');
+  await world.submit('poison');
+  await world.pass(14);
+  assert.deepEqual([world.run('poison').state, world.starts.length], ['queued', 1]);
 });
