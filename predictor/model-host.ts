@@ -12,6 +12,8 @@ export interface ModelHost extends Predictor {
    * abort.
    */
   train(request: TrainingRequest, signal: AbortSignal): Promise<Outcome<TrainingResult, string>>;
+  /** Predictions may be asked for soon, and the first shall not take much longer than others. Works once, in small steps. */
+  warmUp(): Promise<void>;
   /** Gives up a training that is under way. */
   stop(): Promise<void>;
 }

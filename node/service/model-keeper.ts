@@ -49,6 +49,7 @@ export class ModelKeeper {
       this.#deps.tables.onApplied((command) => {
         // While the log is read at the start, versions come and go: only the last of them is looked at.
         if (command.type === 'model-put' || command.type === 'model-select') this.#soon();
+        if (command.type === 'profile-put') this.#warmUp();
       }),
       this.#deps.tables.onReplaced(() => this.#soon()),
     ];
@@ -70,6 +71,7 @@ export class ModelKeeper {
   async follow(): Promise<void> {
     if (this.#state !== 'idle') return;
     this.#state = 'working';
+    this.#warmUp();
     this.#retry?.();
     this.#retry = null;
     try {
@@ -88,6 +90,12 @@ export class ModelKeeper {
     } finally {
       if (this.#state === 'working') this.#state = 'idle';
     }
+  }
+
+  /** Any node may be master at any moment; but without a profile it has next to nothing to predict. */
+  #warmUp(): void {
+    const { tables, host } = this.#deps;
+    if (tables.versions().profiles > 0) void host.warmUp();
   }
 
   #wanted(): number {

@@ -1,8 +1,9 @@
 /**
- * The model as the daemon sees it. A prediction is computed here and at once, in half a millisecond: less than the way
+ * The model as the daemon sees it. A prediction is computed here and at once, in less than a millisecond: less than the way
  * to another thread and back (docs/decisions/0007). A training has a thread of its own.
  */
 import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SHIPPED_VERSION } from '../../protocols/schema/model.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ModelHost } from '../model-host.ts';
@@ -16,12 +17,16 @@ import type {
 } from '../types.ts';
 import { predictOnMachine } from './calibration.ts';
 import { ModelPredictor } from './model-predictor.ts';
+import { syntheticFamilies } from './prior.ts';
 import { shippedWeights } from './shipped.ts';
 import { trainInThread } from './training-thread.ts';
 import { decodeWeights } from './weights-file.ts';
 
 const DESCRIPTION =
   'a neural network over measured points, in bytes of cache; its band holds the slowdown in 9 of 10 cases';
+
+/** V8 compiles what has run some times: until then a prediction takes up to 20 ms. The pause is for its compiler. */
+const WARM_UP = { predictions: 16, pauseMs: 10 } as const;
 
 /** Weights in use. */
 interface Loaded {
@@ -35,6 +40,7 @@ export class NeuralModel implements ModelHost {
   readonly #shipped: Loaded;
   readonly #stopping = new AbortController();
   #loaded: Loaded;
+  #isWarm = false;
   #training: Promise<unknown> | null = null;
 
   /** @throws when the weights that the program ships with are missing or damaged */
@@ -56,6 +62,16 @@ export class NeuralModel implements ModelHost {
 
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
     return predictOnMachine(this.#loaded.predictor, known, inputSize, geometry);
+  }
+
+  async warmUp(): Promise<void> {
+    if (this.#isWarm) return;
+    this.#isWarm = true;
+    for (let seed = 0; seed < WARM_UP.predictions && !this.#stopping.signal.aborted; seed++) {
+      await sleep(WARM_UP.pauseMs);
+      for (const { curves, geometry } of syntheticFamilies(1, seed))
+        this.predict(curves.slice(0, 1 + (seed % 2)), curves[seed % 3]?.inputSize ?? 1, geometry);
+    }
   }
 
   load(version: number, weights: Uint8Array): Outcome<PredictorInfo, string> {

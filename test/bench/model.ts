@@ -1,6 +1,6 @@
 /**
  * What the model costs a daemon: how long a prediction takes, how late the event loop gets while a training runs, and
- * the memory of both. Run: `npm run bench:model`.
+ * the memory of both. Run: `npm run bench:model [-- --cold]`.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,17 +14,20 @@ const MIB = 1024 * 1024;
 const residentMib = (): number => process.memoryUsage().rss / MIB;
 const families = await shippedFamilies();
 const [{ geometry, curves } = { geometry: { ways: 1, wayBytes: 1 }, curves: [] }] = families;
-const [known, asked] = curves;
-if (known === undefined || asked === undefined) throw new Error('the shipped curves are missing');
+// As a benchmark leaves them: a size, and half of it.
+const [known, asked] = [curves.slice(0, 2), curves[2]];
+if (asked === undefined) throw new Error('the shipped curves are missing');
 
 const before = residentMib();
 const opening = performance.now();
 await using model = await NeuralModel.open();
 const openedMs = performance.now() - opening;
+// A daemon does so as soon as the cluster has a profile.
+if (!process.argv.includes('--cold')) await model.warmUp();
 const predictMs: number[] = [];
 for (let i = 0; i < PREDICTIONS; i++) {
   const at = performance.now();
-  model.predict([known], asked.inputSize, geometry);
+  model.predict(known, asked.inputSize, geometry);
   predictMs.push(performance.now() - at);
 }
 const loaded = residentMib();

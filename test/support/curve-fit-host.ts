@@ -11,6 +11,8 @@ export class CurveFitHost extends CurveFitPredictor implements ModelHost {
     return NO_WEIGHTS;
   }
 
+  async warmUp(): Promise<void> {}
+
   loadShipped(): PredictorInfo {
     return this.info();
   }

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ModelKeeper } from '../../../node/service/model-keeper.ts';
+import { profileOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { MemoryShelf } from '../mesh/fleet.ts';
-import { candidate, tablesWithTask } from '../state/fixtures.ts';
+import { candidate, TASK, tablesWithTask } from '../state/fixtures.ts';
 
 function setUp() {
   const { tables, apply } = tablesWithTask();
@@ -152,4 +153,16 @@ test('a version that comes while another is fetched is what it ends with', async
   await rest();
   assert.equal(host.version, 4);
   keeper.stop();
+});
+
+test('warms the model up once there is a profile, whether that came before its start or after', (t) => {
+  for (const isBefore of [true, false]) {
+    const { keeper, apply, host } = setUp();
+    const { mock } = t.mock.method(host, 'warmUp');
+    if (!isBefore) keeper.start();
+    assert.equal(mock.callCount(), 0);
+    apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id }) });
+    if (isBefore) keeper.start();
+    assert.equal(mock.callCount(), 1);
+  }
 });
