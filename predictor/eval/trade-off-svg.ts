@@ -65,7 +65,7 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
       own.map(
         ({ risk, waysRatio, within }) =>
           `<circle class="line${i}" fill="none" stroke-width="2" cx="${x(waysRatio)}" cy="${y(within)}" r="${risk === chosen ? 7 : 2}"/>` +
-          `<text class="soft" x="${x(waysRatio) + 6}" y="${y(within) + 16}">${risk}</text>`,
+          `<text class="soft" x="${x(waysRatio) + 6}" y="${Math.min(y(within) + 16, below - 3)}">${risk}</text>`,
       ),
     ),
     ...lines.map(({ name }, i) => {

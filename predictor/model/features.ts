@@ -5,6 +5,7 @@
  * Only ratios of times count: seconds of a simulated cache are none of any machine. Pure.
  */
 import type { CacheGeometry } from '../types.ts';
+import { byDistances, OF_DISTANCES } from './by-distances.ts';
 import { byFootprints, OF_FOOTPRINTS } from './footprints.ts';
 import { DECIDING, decidingPowers, type Growth, growthBetween, levelByLaw } from './growth.ts';
 import type { KnownCurve, Level } from './known-curve.ts';
@@ -14,7 +15,7 @@ import type { ModelWeights } from './weights-file.ts';
 import type { Witnesses } from './witnesses.ts';
 
 /** Changes whenever the columns do, so that weights for others are refused. */
-export const FEATURE_VERSION = 3;
+export const FEATURE_VERSION = 4;
 
 const POWERS = [0, 0.5, 1, 1.5, 2, 3];
 const LINE_POWERS = [0, 1, 2];
@@ -28,35 +29,31 @@ const OF_PAIR = OUTLINE + POWERS.length + 5;
 /** Columns of a number of ways: by the first curve, and by the second and both. */
 const OF_WAYS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
 const OF_WAYS_BY_PAIR = 3 * POWERS.length + DECIDING + 6;
-/** Version 2 had the same columns, but for those of footprints, which come last. */
+/** Version 3 added the columns of footprints at the end, and version 4 those of distances at both ends. */
 export const FEATURE_COUNT_2 = OF_QUESTION + OF_PAIR + OF_WAYS + OF_WAYS_BY_PAIR;
-export const FEATURE_COUNT = FEATURE_COUNT_2 + OF_FOOTPRINTS;
+export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + OF_FOOTPRINTS;
+export const FEATURE_COUNT = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
+const OLDER_COUNTS: Readonly<Record<number, number>> = { 2: FEATURE_COUNT_2, 3: FEATURE_COUNT_3 };
 
-/** Weights of version 2 go on to answer, and to be trained: they make nothing of footprints at first. */
+/** Weights of versions 2 and 3 go on to answer, and to be trained: they make nothing of later columns at first. */
 export function upgraded(weights: ModelWeights): ModelWeights {
   const { featureVersion, mean, deviation, ensemble } = weights;
-  if (featureVersion !== 2 || mean.length !== FEATURE_COUNT_2) return weights;
-  const padded = (array: Float32Array, length: number, value = 0): Float32Array => {
-    const longer = new Float32Array(length).fill(value);
-    longer.set(array);
+  if (mean.length !== OLDER_COUNTS[featureVersion]) return weights;
+  const padded = (array: Float32Array, value = 0): Float32Array => {
+    const aColumn = array.length / mean.length;
+    const longer = new Float32Array(FEATURE_COUNT * aColumn).fill(value);
+    longer.set(array, OF_DISTANCES.shared * aColumn);
     return longer;
   };
   return {
     ...weights,
     featureVersion: FEATURE_VERSION,
-    mean: padded(mean, FEATURE_COUNT),
-    deviation: padded(deviation, FEATURE_COUNT, 1),
+    mean: padded(mean),
+    deviation: padded(deviation, 1),
     ensemble: ensemble.map(([first, ...others]) =>
       first === undefined
         ? others
-        : [
-            {
-              ...first,
-              inputs: FEATURE_COUNT,
-              weights: padded(first.weights, FEATURE_COUNT * first.outputs),
-            },
-            ...others,
-          ],
+        : [{ ...first, inputs: FEATURE_COUNT, weights: padded(first.weights) }, ...others],
     ),
   };
 }
@@ -86,7 +83,11 @@ export function featuresOf(
   const size = Math.max(1, inputSize);
   const view = viewOf(first, size, geometry.ways);
   const pair = second && pairOf(view, viewOf(second, size, geometry.ways), size);
-  const shared = ofQuestion(view, size, geometry).concat(pair ? ofPair(pair, geometry) : zeros(OF_PAIR));
+  const sharp = byDistances({ first, second, pages }, size, geometry.ways, pair?.growth.power);
+  const shared = sharp.shared.concat(
+    ofQuestion(view, size, geometry),
+    pair ? ofPair(pair, geometry) : zeros(OF_PAIR),
+  );
   const byFirst = byWays(view);
   const byPair = pair && byWaysOfPair(pair);
   const byPages = byFootprints({ first, pages }, size, geometry);
@@ -96,7 +97,8 @@ export function featuresOf(
     values.set(shared, start);
     values.set(byFirst(row + 1), start + shared.length);
     if (byPair) values.set(byPair(row + 1), start + shared.length + OF_WAYS);
-    if (byPages) values.set(byPages(row + 1), start + FEATURE_COUNT_2);
+    if (byPages) values.set(byPages(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_2);
+    values.set(sharp.byWays(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_3);
   }
   return { rows, columns: FEATURE_COUNT, values, shared: shared.length };
 }

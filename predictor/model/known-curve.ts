@@ -33,6 +33,8 @@ export class KnownCurve {
   readonly fullSeconds: number;
   /** Rising; of ways of the cache asked about, so that they may be fractions. */
   readonly ways: readonly number[];
+  /** So many of them is one way of the cache that it was measured on. */
+  readonly wayShare: number;
   /** Log slowdown at `ways`; never rises. */
   readonly levels: readonly number[];
   /** Of `levels`, with the most ways; below 0 where those are more than the cache has. */
@@ -54,6 +56,7 @@ export class KnownCurve {
     this.weight = curve.weight ?? 1;
     this.pages = curve.pages ?? null;
     this.ways = points.map((point) => point.ways);
+    this.wayShare = curve.wayBytes / geometry.wayBytes;
     const seconds = fallingFit(points.map((point) => point.seconds));
     this.fullSeconds = interpolate(this.ways, seconds, geometry.ways);
     this.#times = seconds.map((value) => value / this.fullSeconds);

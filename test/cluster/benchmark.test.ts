@@ -74,7 +74,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal(times.size, WAYS);
     const { runs } = (await node.get(`/runs?task_id=${task}`)).json;
     const sizes = runs.map((run: { input_size: number }) => run.input_size);
-    assert.deepEqual(sizes, [350, 700, 700], 'one run of the program by itself, and one for each curve');
+    assert.deepEqual(sizes, [350, 350, 700, 700], 'at each size one run by itself, and one for the curve');
     for (const run of runs) {
       assert.deepEqual([run.purpose, run.state, run.ways], ['benchmark', 'succeeded', 1]);
       if (run.measure === null || run.input_size === 350) continue;

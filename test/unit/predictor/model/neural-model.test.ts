@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { chooseWays } from '../../../../predictor/choose-ways.ts';
+import { OF_DISTANCES } from '../../../../predictor/model/by-distances.ts';
 import { ranAt } from '../../../../predictor/model/examples.ts';
-import { FEATURE_COUNT_2 } from '../../../../predictor/model/features.ts';
+import { FEATURE_COUNT_2, FEATURE_COUNT_3 } from '../../../../predictor/model/features.ts';
 import { randomNetwork } from '../../../../predictor/model/network.ts';
 import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
 import { shippedWeights } from '../../../../predictor/model/shipped.ts';
@@ -91,20 +92,38 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });
 
-  test('takes weights from before there were footprints, which make nothing of them', async () => {
-    await using model = await NeuralModel.open();
-    const cut = (array: Float32Array, columns: number): Float32Array => array.slice(0, columns);
-    const former = await weightsWith((shipped) => ({
+  /** The shipped ones with the columns of an older version; `isPadded`: with all, of which they ignore the later ones. */
+  const formerWeights = (version: 2 | 3, isPadded = false) => {
+    const inputs = version === 2 ? FEATURE_COUNT_2 : FEATURE_COUNT_3;
+    const cut = (array: Float32Array, width = 1): Float32Array =>
+      array.slice(OF_DISTANCES.shared * width, (OF_DISTANCES.shared + inputs) * width);
+    return weightsWith((shipped) => ({
       ...shipped,
-      featureVersion: 2,
-      mean: cut(shipped.mean, FEATURE_COUNT_2),
-      deviation: cut(shipped.deviation, FEATURE_COUNT_2),
+      ...(!isPadded && {
+        featureVersion: version,
+        mean: cut(shipped.mean),
+        deviation: cut(shipped.deviation),
+      }),
       ensemble: shipped.ensemble.map(([first, ...others]) => {
         assert.ok(first);
-        const weights = cut(first.weights, FEATURE_COUNT_2 * first.outputs);
-        return [{ ...first, inputs: FEATURE_COUNT_2, weights }, ...others];
+        const [weights, all] = [cut(first.weights, first.outputs), first.weights.map(() => 0)];
+        all.set(weights, OF_DISTANCES.shared * first.outputs);
+        return [isPadded ? { ...first, weights: all } : { ...first, inputs, weights }, ...others];
       }),
     }));
+  };
+
+  test('takes weights from before there were distances, which go by the columns that they knew', async () => {
+    await using model = await NeuralModel.open();
+    assert.ok(model.load(4, await formerWeights(3, true)).ok);
+    const expected = model.predict([curve], 80_000, GEOMETRY);
+    assert.ok(model.load(5, await formerWeights(3)).ok);
+    assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), expected);
+  });
+
+  test('takes weights from before there were footprints, which make nothing of them', async () => {
+    await using model = await NeuralModel.open();
+    const former = await formerWeights(2);
     const known = { ...curve, pages: 200 };
     const grown = ranAt({ ...curve, inputSize: 80_000, pages: 3000 }, GEOMETRY);
     const slowdownOf = (...curves: MeasuredCurve[]) => model.predict(curves, 80_000, GEOMETRY).slowdown;

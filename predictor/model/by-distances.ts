@@ -1,0 +1,67 @@
+/** What the network is told of the reuse distances behind known curves. Pure. */
+import { Distances } from './distances.ts';
+import type { KnownCurve } from './known-curve.ts';
+import { loudness } from './scales.ts';
+import type { Witnesses } from './witnesses.ts';
+
+/** Costs, relative to the time with the whole cache, of which it is told how far accesses reach that have them. */
+const EDGES = [0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.003, 0.001];
+/** Of the input size, by which distances may grow. */
+const POWERS = [0.5, 0.85, 1, 1.15, 2];
+/** Bins of the histogram that are shown: doublings from a row's ways, if distances grow as the input does. */
+const WINDOW = Array.from({ length: 12 }, (_, i) => i / 2 - 2);
+/** A single bin costs little: so many times as much is spread out as slowdowns are. */
+const GAIN = 10;
+
+/** Columns of one curve: the same in all rows, and those of a number of ways. */
+const OF_CURVE = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
+/** Of both curves. */
+export const OF_DISTANCES = { shared: 2 * OF_CURVE.shared, byWays: 2 * OF_CURVE.byWays } as const;
+
+interface Columns {
+  readonly shared: readonly number[];
+  readonly byWays: (ways: number) => readonly number[];
+}
+
+const NONE: Columns = {
+  shared: new Array<number>(OF_CURVE.shared).fill(0),
+  byWays: () => new Array<number>(OF_CURVE.byWays).fill(0),
+};
+
+/**
+ * Columns are 0 for what isn't known.
+ * @param power of the size by which the working set grew between the two curves
+ */
+export function byDistances(
+  { first, second, pages }: Witnesses,
+  size: number,
+  all: number,
+  power: number | undefined,
+): Columns {
+  const columnsOf = (curve: KnownCurve | null): Columns => {
+    const distances = curve && Distances.of(curve, all);
+    if (curve === null || distances === null) return NONE;
+    const steps = Math.log2(size / curve.inputSize);
+    const levels = [
+      ...POWERS.map((each) => distances.stretched(each * steps)),
+      power === undefined ? null : distances.stretched(power * steps),
+      pages && curve.pages ? distances.stretched(Math.log2(pages / curve.pages)) : null,
+    ];
+    const binAt = (from: number): number =>
+      loudness(GAIN * (distances.beyond(from) - distances.beyond(from + 0.5)));
+    return {
+      shared: [1, ...EDGES.map((cost) => distances.edge(cost) - Math.log2(all))],
+      byWays: (ways) => {
+        const middle = Math.log2(ways) - steps;
+        return levels
+          .map((level) => loudness(level?.(ways) ?? 0))
+          .concat(WINDOW.map((by) => binAt(middle + by)));
+      },
+    };
+  };
+  const [own, other] = [columnsOf(first), columnsOf(second)];
+  return {
+    shared: own.shared.concat(other.shared),
+    byWays: (ways) => own.byWays(ways).concat(other.byWays(ways)),
+  };
+}

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { Distances } from '../../../../predictor/model/distances.ts';
+import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
+import { poissonTail, waysToTell } from '../../../../predictor/onepass/counts.ts';
+import { GEOMETRY } from './fixtures.ts';
+
+/** Of a program that sweeps over so many ways, and takes twice as long if all of that misses. */
+const timeOf = (swept: number) => (ways: number) => 1 + poissonTail(ways, swept);
+
+function known(time: (ways: number) => number, wayBytes = GEOMETRY.wayBytes, told = waysToTell(16, 128)) {
+  const points = told.map((ways) => ({ ways, seconds: [time(ways)] }));
+  return KnownCurve.of({ inputSize: 1, profiler: 'cachegrind', wayBytes, points }, GEOMETRY) ?? assert.fail();
+}
+
+/** How far log slowdowns are, at worst, from those of a sweep over eight ways. */
+function errorOf(level: (ways: number) => number): number {
+  const time = timeOf(8);
+  return Math.max(
+    ...waysToTell(16, 16).map((ways) => Math.abs(level(ways) - Math.log(time(ways) / time(16)))),
+  );
+}
+
+describe('the distances behind a curve', () => {
+  const distancesOf = (curve: KnownCurve): Distances => Distances.of(curve, 16) ?? assert.fail();
+
+  test('tell the curve of a larger input better than that curve stretched', () => {
+    const small = known(timeOf(2));
+    const [sharp, soft] = [
+      errorOf(distancesOf(small).stretched(2)),
+      errorOf((ways) => small.middleAt(ways / 4) - small.middleAt(4)),
+    ];
+    assert.ok(sharp < soft / 2, `${sharp}, ${soft}`);
+  });
+
+  test('are in ways of the cache that is asked about', () => {
+    const distances = distancesOf(known(timeOf(16), GEOMETRY.wayBytes / 2));
+    assert.ok(errorOf(distances.stretched(0)) < 0.02);
+    assert.ok(Math.abs(distances.edge(0.5) - 3) < 0.2);
+    assert.ok(distances.beyond(2) > 0.95 && distances.beyond(4) < 0.01);
+  });
+
+  test('are numbers even where no histogram could give the curve, and none of a few points', () => {
+    const times = [() => 1, (ways: number) => (ways < 5 ? 1e17 : 1e-11), (ways: number) => 1 + (ways % 3)];
+    for (const time of times) {
+      for (const wayBytes of [1, GEOMETRY.wayBytes, 2 ** 40]) {
+        const distances = distancesOf(known(time, wayBytes));
+        const told = [-60, 0, 60].flatMap((far) => [distances.stretched(far)(1), distances.beyond(far)]);
+        assert.ok([...told, distances.edge(0.05)].every(Number.isFinite), `${told}`);
+      }
+    }
+    assert.equal(Distances.of(known(timeOf(2), GEOMETRY.wayBytes, [1, 8, 16]), 16), null);
+  });
+});
