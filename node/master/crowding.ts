@@ -66,34 +66,46 @@ export class Crowding {
   /** Each run of the queue that starts, the next one first. Whoever takes a step has it held before the next one. */
   *plan(queue: Queue, { offers, isOpen }: CrowdingPorts): Generator<Step, void> {
     const runs = queue[Symbol.iterator]();
+    // Found when somebody has use for them, and anew after each step.
+    let open: readonly DomainOffer[] | null = null;
     try {
       for (let looks = 0; looks < MOST_RUNS; looks += 1) {
-        const open = offers().all.filter((offer) => offer.freeCpus > 0 && openWaysOf(offer) > 0);
-        if (open.length === 0) return;
         const next = runs.next(false);
         if (next.done) return;
         const run = next.value;
-        const placement = this.#place(
-          run.spec,
-          open.filter((offer) => isOpen(run, offer)),
-        );
-        if (placement !== null) yield { run, placement };
+        if (!this.#mayCrowd(run.spec)) continue;
+        open ??= offers().all.filter((offer) => offer.freeCpus > 0 && openWaysOf(offer) > 0);
+        if (open.length === 0) return;
+        const placement = this.#place(run.spec, open, (offer) => isOpen(run, offer));
+        if (placement === null) continue;
+        yield { run, placement };
+        open = null;
       }
     } finally {
       runs.return?.();
     }
   }
 
-  #place(spec: RunSpec, open: readonly DomainOffer[]): Placement | null {
-    if (spec.pinnedTo !== null || spec.purpose !== 'run' || isAlone(spec)) return null;
-    // Nobody would make room for it.
-    if (spec.yields !== true && this.#there.size === 0) return null;
+  /** Without any that yield nobody would make room for one that doesn't. */
+  #mayCrowd(spec: RunSpec): boolean {
+    if (spec.pinnedTo !== null || spec.purpose !== 'run' || isAlone(spec)) return false;
+    return spec.yields === true || this.#there.size > 0;
+  }
+
+  #place(
+    spec: RunSpec,
+    open: readonly DomainOffer[],
+    isOpen: (offer: DomainOffer) => boolean,
+  ): Placement | null {
     const roomy = open
       .filter((offer) => hasLabels(offer, spec) && leftBeside(offer, spec) >= 0)
-      .toSorted((a, b) => shareOn(b) - shareOn(a))
-      .slice(0, MOST_DOMAINS);
+      .toSorted((a, b) => shareOn(b) - shareOn(a));
+    let left = MOST_DOMAINS;
     let best = { gain: LEAST_GAIN, placement: null as Placement | null };
     for (const offer of roomy) {
+      if (left === 0) break;
+      if (!isOpen(offer)) continue;
+      left -= 1;
       const gain = this.#gainOn(offer, spec);
       if (gain > best.gain) best = { gain, placement: { ...offer, ways: waysBeside(offer, spec) } };
     }
