@@ -1,5 +1,11 @@
 /** Whether a function needs cache of its own. Pure. */
-import { DEFAULT_CONFIDENCE, DEFAULT_MAX_SLOWDOWN, quantileCurve } from './choose-ways.ts';
+import {
+  aimedSlowdown,
+  DEFAULT_CONFIDENCE,
+  DEFAULT_MAX_SLOWDOWN,
+  exceedings,
+  quantileCurve,
+} from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
 /**
@@ -8,11 +14,15 @@ import type { Prediction } from './types.ts';
  * @param prediction from profiles that see the cache
  */
 export function gainsFromCache(
-  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles'>,
+  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles' | 'tail' | 'calibration'>,
   options: { readonly maxSlowdown?: number; readonly confidence?: number } = {},
 ): boolean {
   const isSure = prediction.quantiles.length > 0 || prediction.mode === 'BENCHMARKED';
   if (prediction.mode === 'INOP' || !isSure) return true;
-  const [oneWay] = quantileCurve(prediction, options.confidence ?? DEFAULT_CONFIDENCE);
-  return oneWay === undefined || oneWay > (options.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN);
+  const { confidence = DEFAULT_CONFIDENCE, maxSlowdown = DEFAULT_MAX_SLOWDOWN } = options;
+  const aimed = aimedSlowdown(maxSlowdown, prediction);
+  // Both the aim and the quantiles allow for the price of a miss: by the tail it counts once, as when ways are chosen.
+  if (prediction.tail) return (exceedings(prediction, aimed)[0] ?? 1) > 1 - confidence;
+  const [oneWay] = quantileCurve(prediction, confidence);
+  return oneWay === undefined || oneWay > aimed;
 }
