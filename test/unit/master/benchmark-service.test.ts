@@ -125,6 +125,11 @@ class Bench {
     return this.#service.benchmark({ ...request, profiler: 'auto', executions: null, ...changes }, signal);
   }
 
+  lacks(node: string, interpreter: string): void {
+    const { notice } = this.#board.get(node) ?? assert.fail();
+    this.#board.hear({ ...notice, sequence: notice.sequence + 1, missingInterpreters: [interpreter] });
+  }
+
   get measured(): (number | null)[] {
     return this.plans.map((plan) => plan.measure?.ways ?? null);
   }
@@ -666,4 +671,12 @@ test('profiles of one size by different profilers stand beside each other', asyn
     assert.ok((await bench.benchmark({ profiler })).ok);
   const kept = bench.state.tables.profiles(TASK.id).map((profile) => profile.profiler);
   assert.deepEqual(kept.toSorted(), ['cachegrind', 'wallclock']);
+});
+
+test('a benchmark leaves out a node that lacks its interpreter, though that has the better profiler', async () => {
+  const bench = new Bench({ a: CACHEGRIND, b: ['wallclock'] });
+  bench.domains = [DOMAIN, { ...DOMAIN, node: 'b' }];
+  bench.lacks('a', 'lua');
+  assert.ok((await bench.benchmark({ command: 'lua' })).ok);
+  assert.equal(bench.plans[0]?.pinnedTo?.node, 'b');
 });

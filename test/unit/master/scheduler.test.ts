@@ -1197,6 +1197,15 @@ describe('a node that says that it lacks an interpreter', () => {
     assert.deepEqual([tables.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
   });
 
+  test('is no trouble once it is removed', async () => {
+    const { place, scheduler, apply } = named({}, { missingInterpreters: ['ruby'] });
+    await place(ruby);
+    apply(finish('r1'));
+    assert.notEqual(scheduler.trouble, null);
+    assert.ok(apply({ type: 'member-remove', id: peerId('b'), atMs: 1 }).ok);
+    assert.equal(scheduler.trouble, null);
+  });
+
   test('gets those that can go nowhere else: they fail there and say why, rather than wait for ever', async () => {
     const { place } = named({}, { missingInterpreters: ['ruby'] });
     assert.match(await place({ ...ruby, requires: ['b'] }), /^b had room/);
@@ -1224,4 +1233,22 @@ test('a run that wants more ways than a domain has starts as soon as that is emp
   apply(finish('r1'));
   scheduler.pump();
   assert.equal(tables.run('r2')?.assignment?.ways, 8);
+});
+
+test('of several that would share only so many start as there are CPUs, and are told that they share', async () => {
+  const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
+  const { scheduler, tables, apply } = setUp({
+    nodes: [{ ...notice(NODE_A, 16, 2), keepsYields: true, keepsReasons: true }],
+    expected: () => ({ believed: { slowdown, quantiles: [] } }),
+  });
+  const ids = ['r1', 'r2', 'r3'];
+  await scheduler.admit(spec('whole', { ways: 16 }));
+  for (const id of ids) await scheduler.admit(spec(id, { ways: 16, yields: true }));
+  apply(finish('whole'));
+  scheduler.pump();
+  assert.deepEqual(
+    ids.map((id) => tables.run(id)?.state),
+    ['assigned', 'assigned', 'queued'],
+  );
+  assert.match(tables.run('r2')?.assignment?.reason ?? '', /more gets done there by sharing/);
 });
