@@ -1,4 +1,5 @@
 /** Attempts: the master's order, what a worker holds of it, and what it reports. Fenced by (term, attempt). */
+
 import Type from 'typebox';
 import {
   Attempt,
@@ -7,6 +8,7 @@ import {
   Command,
   DomainId,
   FileName,
+  FunctionName,
   InputSize,
   listOf,
   MAX_OUTPUT_BYTES,
@@ -24,8 +26,11 @@ import {
   TimeLimitMs,
   type Value,
   Ways,
+  whole,
 } from './fields.ts';
-import { executed, ReportedState } from './run.ts';
+import { MAX_STAGED_FILES, OutputPaths, RunFile } from './files.ts';
+import { BuildStep, Deployment, FunctionSettings } from './function.ts';
+import { executed, produced, ReportedState } from './run.ts';
 import { MAX_SECRETS, Secret } from './secret.ts';
 import { ArchivePath, Measure, Variables, Warm } from './task.ts';
 import { TraceParent } from './trace.ts';
@@ -43,6 +48,16 @@ export const Dispatch = Type.Object({
   /** Of the task. */
   entry: Type.Optional(ArchivePath),
   environment: Type.Optional(Variables),
+  deployment: Type.Optional(Deployment),
+  /** Name and version of a deployed function, for the context of its handler. */
+  function: Type.Optional(Type.Object({ name: FunctionName, version: whole() })),
+  /** The expanded argument template. It replaces `FILE INPUT_SIZE` after the command. */
+  args: Type.Optional(listOf(Type.String({ maxLength: MAX_PARAMETERS_BYTES }), 4096)),
+  inputs: Type.Optional(listOf(RunFile, MAX_STAGED_FILES)),
+  outputs: Type.Optional(OutputPaths),
+  network: FunctionSettings.properties.network,
+  graceMs: FunctionSettings.properties.graceMs,
+  build: Type.Optional(BuildStep),
   command: Command,
   inputSize: InputSize,
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
@@ -94,7 +109,12 @@ export type StartedNotice = Value<typeof StartedNotice>;
 const CapturedOutput = Type.Object({ bytes: bytes(MAX_OUTPUT_BYTES), truncated: Type.Boolean() });
 export type CapturedOutput = Value<typeof CapturedOutput>;
 
-const AttemptResult = Type.Object({ ...executed, stdout: CapturedOutput, stderr: CapturedOutput });
+const AttemptResult = Type.Object({
+  ...executed,
+  ...produced,
+  stdout: CapturedOutput,
+  stderr: CapturedOutput,
+});
 /** As `RunResult`, with the output still in bytes. */
 export type AttemptResult = Value<typeof AttemptResult>;
 

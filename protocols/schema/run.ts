@@ -2,6 +2,7 @@
  * Runs: what one needs, where it is, what came of it. `queued -> assigned -> running -> succeeded | failed | timed_out
  * | cancelled | lost`.
  */
+
 import Type from 'typebox';
 import {
   Attempt,
@@ -34,6 +35,8 @@ import {
   Ways,
   whole,
 } from './fields.ts';
+import { BlobRef, MAX_RUN_FILES, OutputPaths, RunFile, RunInput } from './files.ts';
+import { BuildStep, HandlerException } from './function.ts';
 import { SealedSecrets } from './secret.ts';
 import { Measure } from './task.ts';
 import { TenantName } from './tenant.ts';
@@ -210,7 +213,21 @@ export const executed = {
   ),
 };
 
-export const RunResult = Type.Object({ ...executed, stdout: Output, stderr: Output });
+/** A handler's return value as JSON text: inline up to INLINE_OUTPUT_BYTES, otherwise a blob. */
+export const ReturnValue = Type.Union([
+  Type.Object({ json: Type.String({ maxLength: INLINE_OUTPUT_BYTES }) }),
+  BlobRef,
+]);
+export type ReturnValue = Value<typeof ReturnValue>;
+
+/** What a run produced besides its logs. In a report, the blobs are in the blob store of the worker. */
+export const produced = {
+  value: Type.Optional(ReturnValue),
+  exception: Type.Optional(HandlerException),
+  files: Type.Optional(listOf(RunFile, MAX_RUN_FILES)),
+};
+
+export const RunResult = Type.Object({ ...executed, ...produced, stdout: Output, stderr: Output });
 export type RunResult = Value<typeof RunResult>;
 
 export const Assignment = Type.Object({
@@ -342,6 +359,12 @@ export const RunSpec = Type.Object({
   race: Type.Optional(Type.Literal(true)),
   /** It is that second time. It is never queued, and over with the other at the latest. Absent: it is a run of its own. */
   rivalOf: Type.Optional(RivalOf),
+  inputs: Type.Optional(listOf(RunInput, MAX_RUN_FILES)),
+  outputs: Type.Optional(OutputPaths),
+  /** Present when `inputSize` is only a guess. `field` is the event field that probably holds the size. */
+  sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
+  /** Present when the run builds the dependencies of its task instead of executing it. */
+  build: Type.Optional(BuildStep),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
   /** What its client asked for it within. Absent: nobody said. */
   traceparent: Type.Optional(TraceParent),

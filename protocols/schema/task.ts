@@ -1,4 +1,5 @@
 /** Tasks and what was measured of them. */
+
 import Type from 'typebox';
 import {
   amount,
@@ -22,6 +23,7 @@ import {
   Ways,
   whole,
 } from './fields.ts';
+import { Deployment, FunctionSettings } from './function.ts';
 import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 import { PLAIN_PATH } from './text.ts';
@@ -93,6 +95,10 @@ export const Task = Type.Object(
     tenant: Type.Optional(TenantName),
     /** Absent: one more than that of the task before it with this name, or 1. */
     version: Type.Optional(TaskVersion),
+    deployment: Type.Optional(Deployment),
+    settings: Type.Optional(FunctionSettings),
+    /** It exists only to carry the build runs of a deployment: it has no version and its name does not resolve. */
+    staged: Type.Optional(Type.Literal(true)),
   },
   { description: 'An uploaded file that can be run. All but its limit stays as it is.' },
 );

@@ -68,6 +68,9 @@ const {
   version: _version,
   entry: _entry,
   environment: _environment,
+  deployment: _deployment,
+  settings: _settings,
+  staged: _staged,
   ...shownProperties
 } = TaskNoun.properties;
 const { id, ...taskProperties } = jsonProperties(shownProperties);
@@ -96,6 +99,9 @@ export const presentTask = ({
   needs,
   maxRunning,
   version = 1,
+  deployment: _deployment,
+  settings: _settings,
+  staged: _staged,
   ...task
 }: TaskNoun): TaskJson => ({
   task_id,

@@ -1,0 +1,35 @@
+/** Bundles: the code of a deployed function, or its installed dependencies, stored as one blob. */
+import type { Outcome } from '../../protocols/schema/outcome.ts';
+
+export interface BundleSource {
+  readonly sha256: string;
+  /** The extension selects the archive format. Any other file is a bundle of that one file. */
+  readonly fileName: string;
+}
+
+/** Read access to the regular files of a bundle, by relative path. */
+export interface BundleFiles {
+  readonly paths: readonly string[];
+  /** The first `maxBytes` of a file; null if there is no such file. */
+  read(path: string, maxBytes: number): Promise<Uint8Array | null>;
+}
+
+/** An unpacked bundle. The cache does not evict it before `release`. */
+export interface BundleLease {
+  /** Absolute and without symbolic links. The daemon owns the content, and any user who reaches it can read it. */
+  readonly directory: string;
+  /** The names directly in `directory`. */
+  readonly entries: readonly string[];
+  release(): void;
+}
+
+export interface BundleFailure {
+  /** INVALID is a fault of the archive. The others are faults of this node. */
+  readonly code: 'INVALID' | 'MISSING' | 'NO_SPACE' | 'ABORTED';
+  readonly message: string;
+}
+
+export interface Bundles {
+  /** Fetches and unpacks the bundle unless it is cached. Concurrent calls share the work. */
+  acquire(source: BundleSource, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>>;
+}

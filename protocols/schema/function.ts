@@ -1,0 +1,107 @@
+/** Deployed functions: handlers, dependencies and per-function settings. */
+import Type from 'typebox';
+import {
+  listOf,
+  MAX_COMMAND_BYTES,
+  MAX_TIME_LIMIT_MS,
+  name,
+  nullable,
+  oneOf,
+  Sha256,
+  sentence,
+  type Value,
+  whole,
+} from './fields.ts';
+import { BlobRef, OutputPaths } from './files.ts';
+import { PLAIN_PATH, PLAIN_TEXT } from './text.ts';
+
+/** The largest return value of a handler, as JSON. */
+export const MAX_VALUE_BYTES = 6 * 1024 ** 2;
+export const MAX_GRACE_MS = 300_000;
+
+export const Runtime = oneOf(['python', 'node'], { description: 'Language runtime.' });
+export type Runtime = Value<typeof Runtime>;
+
+export const Handler = Type.Object({
+  runtime: Runtime,
+  file: Type.String({ maxLength: 1024, pattern: PLAIN_PATH, description: 'Module path in the bundle.' }),
+  name: name(255, { description: 'Name of the function in that module.' }),
+});
+export type Handler = Value<typeof Handler>;
+
+export const HandlerException = Type.Object(
+  {
+    type: sentence({ maxLength: 256, description: 'Exception class.' }),
+    message: sentence({ maxLength: 4096, description: 'Exception message.' }),
+    stack: sentence({ maxLength: 16_384, description: 'Stack trace, as the runtime prints it.' }),
+  },
+  { description: 'The exception that a handler raised.' },
+);
+export type HandlerException = Value<typeof HandlerException>;
+
+export const Platform = name(128, {
+  description: 'Runtime version, architecture and C library that an environment was built for.',
+  examples: ['cpython-311-x86_64-glibc2.36'],
+});
+
+/** The platform of each runtime that a node has. */
+export const Platforms = Type.Object({ python: Type.Optional(Platform), node: Type.Optional(Platform) });
+export type Platforms = Value<typeof Platforms>;
+
+/** Installed dependencies for one platform, as a gzipped tar archive. */
+export const BuiltEnvironment = Type.Object({ platform: Platform, ...BlobRef.properties });
+export type BuiltEnvironment = Value<typeof BuiltEnvironment>;
+
+export const MAX_PLATFORMS = 32;
+
+export const Dependencies = Type.Object({
+  runtime: Runtime,
+  /** Hash of the declared dependencies. Versions with the same hash share a lock. */
+  manifest: Sha256,
+  /** The resolved versions. */
+  lock: BlobRef,
+  environments: listOf(BuiltEnvironment, MAX_PLATFORMS),
+});
+export type Dependencies = Value<typeof Dependencies>;
+
+/** Marks a task whose file is unpacked once per node and mounted read-only. */
+export const Deployment = Type.Object({
+  /** Null: a plain program, started by its command. */
+  handler: nullable(Handler),
+  dependencies: nullable(Dependencies),
+});
+export type Deployment = Value<typeof Deployment>;
+
+/** File names in the working directory of a build run. */
+export const LOCK_FILE = 'fsched.lock';
+export const ENVIRONMENT_FILE = 'fsched-environment.tar.gz';
+
+/** `resolve` produces LOCK_FILE. `install` takes LOCK_FILE as its input and produces ENVIRONMENT_FILE. */
+export const BuildStep = Type.Object({
+  stage: oneOf(['resolve', 'install']),
+  runtime: Runtime,
+  /** A node with another platform refuses the step. */
+  platform: Platform,
+});
+export type BuildStep = Value<typeof BuildStep>;
+
+export const FunctionSettings = Type.Object({
+  args: Type.Optional(
+    Type.String({
+      maxLength: MAX_COMMAND_BYTES,
+      pattern: PLAIN_TEXT,
+      description:
+        'Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}.',
+    }),
+  ),
+  sizeFrom: Type.Optional(
+    name(255, { description: 'Source of the input size: an event field, or input.NAME for an input file.' }),
+  ),
+  outputs: Type.Optional(OutputPaths),
+  timeLimitMs: Type.Optional(whole({ minimum: 1, maximum: MAX_TIME_LIMIT_MS })),
+  /** Absent: the default of the node. */
+  network: Type.Optional(Type.Boolean({ description: 'Whether the function has network access.' })),
+  /** Time between SIGTERM and SIGKILL. Absent or 0: SIGKILL at once. */
+  graceMs: Type.Optional(whole({ maximum: MAX_GRACE_MS })),
+});
+export type FunctionSettings = Value<typeof FunctionSettings>;
