@@ -26,6 +26,7 @@ import { linkOnePass } from '../../predictor/onepass/tool.ts';
 import { manualPages } from '../manual.ts';
 import { makeProgram } from '../program.ts';
 import { buildClient } from './build-client.mjs';
+import { buildSandbox } from './build-sandbox.mjs';
 import { buildUi } from './build-ui.mjs';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -196,6 +197,7 @@ for (const [architecture, compiler] of Object.entries(COMPILERS)) {
     rmSync(scratch, { recursive: true });
   }
 }
+await buildSandbox(join(dist, 'sandbox'));
 const entriesLast = [
   ...shipped,
   ...sources,
@@ -219,6 +221,7 @@ const current = new Set([
   'launcher',
   'man',
   'onepass',
+  'sandbox',
   'tensorflow',
   'ui',
   ...launchers,
