@@ -60,6 +60,14 @@ export interface NodeConfig {
   readonly replaceVoterAfter: number | null;
   /** Largest task file, bytes. @default 268435456 */
   readonly maxUploadBytes: number;
+  /** Largest input file, output file or dependency environment, in bytes. @default 4 GiB */
+  readonly maxFileBytes: number;
+  /** Disk space for unpacked code and dependencies, in bytes. @default 10 GiB */
+  readonly bundleCacheBytes: number;
+  /** Whether this node builds the dependencies of functions. Builds have network access. @default true */
+  readonly builds: boolean;
+  /** Time limit of each step of a dependency build. @default 900000 */
+  readonly buildTimeLimitMs: number;
   /** Longest queue of runs. @default 1024 */
   readonly queueLimit: number;
   /** Of runs that are over, this many are kept; null: as many as there is room for. @default null */
@@ -80,6 +88,8 @@ export interface NodeConfig {
   readonly sandbox: 'auto' | 'on' | 'off';
   /** Whether programs in the sandbox reach the network. @default false */
   readonly sandboxNetwork: boolean;
+  /** Whether functions that request network access get it. `sandboxNetwork` implies it. @default false */
+  readonly allowNetwork: boolean;
   /**
    * Memory that a run may use, bytes; null: any. A run that takes all brings down the node and its neighbours.
    * @default 80 % of the machine's
@@ -174,6 +184,10 @@ export const FIXED_DEFAULTS = {
   voters: 5,
   replaceVoterAfter: 300_000,
   maxUploadBytes: 256 * 1024 * 1024,
+  maxFileBytes: 4 * 1024 ** 3,
+  bundleCacheBytes: 10 * 1024 ** 3,
+  builds: true,
+  buildTimeLimitMs: 900_000,
   queueLimit: 1024,
   keepRuns: null,
   keepRunsFor: null,
@@ -184,6 +198,7 @@ export const FIXED_DEFAULTS = {
   runUids: null,
   sandbox: 'auto',
   sandboxNetwork: false,
+  allowNetwork: false,
   cpuLimit: null,
   processLimit: 512,
   openFileLimit: 1024,

@@ -307,6 +307,31 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     { default: formatDuration(FIXED_DEFAULTS.replaceVoterAfter) },
   ),
   option('maxUploadBytes', 'SIZE', 'largest task file', parseSize(1, TIB)),
+  option(
+    'maxFileBytes',
+    'SIZE',
+    'largest input file, output file or dependency environment',
+    parseSize(1, TIB),
+  ),
+  option(
+    'bundleCacheBytes',
+    'SIZE',
+    'disk space for the unpacked code and dependencies of functions',
+    parseSize(MIN_DISK_BYTES, TIB),
+  ),
+  option(
+    'builds',
+    'on|off',
+    'whether this node builds the dependencies of functions; builds have network access',
+    parseSwitch,
+    { default: 'on', bare: 'on' },
+  ),
+  option(
+    'buildTimeLimitMs',
+    'TIME',
+    'time limit of each step of a dependency build',
+    parseDuration(1, MAX_TIME_LIMIT_MS),
+  ),
   option('queueLimit', 'N', 'longest queue of runs', parseCount(1, 1_000_000)),
   option(
     'keepRuns',
@@ -360,6 +385,13 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     default: 'off',
     bare: 'on',
   }),
+  option(
+    'allowNetwork',
+    'on|off',
+    'give network access to functions that request it; --sandbox-network implies this',
+    parseSwitch,
+    { default: 'off', bare: 'on' },
+  ),
   option(
     'memoryLimit',
     'SIZE',
