@@ -3,12 +3,14 @@
  * order of their dependence and stop in reverse. What a part asks of one that stands below it (who leads, what is wrong)
  * it asks by a function, which is called only when all stand. The file is long because that order is one thing.
  */
+
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { NeuralModel } from '../predictor/model/neural-model.ts';
 import { MAX_WEIGHTS_BYTES } from '../predictor/model/weights-file.ts';
 import { joinKey, tokenId } from '../protocols/proof/token-keys.ts';
 import type { ClusterDigest, NodeEnforcement } from '../protocols/schema/capacity.ts';
+import { SUPPORTED_LEVEL } from '../protocols/schema/features.ts';
 import { MAX_OUTPUT_BYTES } from '../protocols/schema/fields.ts';
 import type { Run } from '../protocols/schema/run.ts';
 import { traceIdOf } from '../protocols/schema/trace.ts';
@@ -33,6 +35,7 @@ import { loadIdentity } from './membership/cluster-identity.ts';
 import { Discovery } from './membership/discovery.ts';
 import { Door } from './membership/door.ts';
 import { HeldToken } from './membership/held-token.ts';
+import { LevelGuard } from './membership/level-guard.ts';
 import { Membership } from './membership/membership.ts';
 import { placesOf, Reach } from './membership/reach.ts';
 import { Seeker } from './membership/seeker.ts';
@@ -188,6 +191,7 @@ async function startParts(
     if (ok && command.type === 'member-remove') board.forget(command.id);
   });
   tables.onReplaced(() => board.keepOnly((id) => tables.member(id) !== undefined));
+  const levels = new LevelGuard({ tables, board, store, onFatal });
   const watch = new RunWatch({ tables, clock });
   const events = new EventLog({}, { tables });
   const host = stack.use(await NeuralModel.open());
@@ -221,7 +225,11 @@ async function startParts(
     };
   }
   const traces = tracing === null ? {} : { tracing };
-  const link = { send: mesh.sendRaftFrame.bind(mesh) };
+  const link = {
+    send: (to: string, frame: Uint8Array) => {
+      if (!levels.isOutdated(to)) mesh.sendRaftFrame(to, frame);
+    },
+  };
   const consensus = new ConsensusDriver<ApplyResult>(
     {
       id: mesh.id,
@@ -475,10 +483,12 @@ async function startParts(
   if (twin !== null) throw runsTwice(twin);
   await mesh.start({
     pushGate,
-    onRaftFrame: (from, frame) => consensus.receive(from, frame),
+    onRaftFrame: (from, frame) => {
+      if (!levels.isOutdated(from)) consensus.receive(from, frame);
+    },
     onControl: (from, request) => control.answer(from, request),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
-    onCapacity: (notice) => board.hear(notice),
+    onCapacity: (notice) => board.hear(levels.screen(notice)),
     onDigest: (digest) => digests.hear(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),
@@ -603,6 +613,8 @@ function launcherOptions(
 function untilServing(consensus: ConsensusDriver<ApplyResult>, tables: Tables, self: string): Promise<void> {
   const serves = (): boolean => {
     const { leader, ready } = consensus.status();
+    // The only member of a cluster raises the feature level at once.
+    if (tables.members().length === 1 && tables.featureLevel < SUPPORTED_LEVEL) return false;
     // Who leads serves only once it is ready to.
     return leader !== null && (leader !== self || ready) && tables.member(self) !== undefined;
   };

@@ -61,6 +61,8 @@ export interface LogStore extends AsyncDisposable {
   readChunk(index: number, number: number): Promise<Uint8Array | null>;
   /** Forgets log, image and hard state in one write; the node's values stay. */
   clear(): Promise<void>;
+  /** Makes builds below this feature level refuse to open the store, until `clear`. It never lowers the level. */
+  requireFeatureLevel(level: number): Promise<void>;
   /** A value of the node; null when it was never put. */
   get(name: string): Promise<Uint8Array | null>;
   /** Null deletes. */

@@ -1,8 +1,10 @@
 /** Who may put which row into the members table, and what is told to whom that is refused. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { purposeOf } from '../../protocols/join/index.ts';
 import { isProof } from '../../protocols/proof/signature.ts';
 import type { Command } from '../../protocols/schema/command.ts';
+import { advertisedLevel, BASE_LEVEL, upgradeAdvice } from '../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../protocols/schema/fields.ts';
 import type { Member, NewMember } from '../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse, ShownProof } from '../../protocols/schema/messages.ts';
@@ -19,7 +21,7 @@ import { type Propose, unavailable } from './propose.ts';
 
 export interface AdmissionDependencies {
   readonly mesh: Pick<Mesh, 'id'>;
-  readonly tables: Pick<Tables, 'member' | 'members' | 'tokens'>;
+  readonly tables: Pick<Tables, 'member' | 'members' | 'tokens' | 'featureLevel'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -71,16 +73,16 @@ export class Admission {
     const admitted =
       request.type === 'admit'
         ? await this.#announced(from, member)
-        : await this.#joined(from, member, request.proof);
+        : await this.#joined(from, member, request.proof, advertisedLevel(request));
     if (admitted.ok) return { type: 'ok' };
     const { code, message } = admitted.error;
     return { type: 'refused', code, message };
   }
 
   /** Commits the node that was called in, and proved this join token. */
-  async invited(tokenId: TokenId, member: NewMember): Promise<Answer<Member>> {
+  async invited(tokenId: TokenId, member: NewMember, featureLevel = BASE_LEVEL): Promise<Answer<Member>> {
     if (!member.addresses.every(isDialable)) return fail({ code: 'CONFLICT', message: BAD_ADDRESS.message });
-    const admitted = await this.#admit(tokenId, member);
+    const admitted = await this.#admit(tokenId, member, featureLevel);
     if (admitted.ok) return admitted;
     const { message, api = { code: 'CONFLICT', message } } = admitted.error;
     return fail(api);
@@ -103,11 +105,11 @@ export class Admission {
     return this.#commit(row, { type: 'member-put', member: row });
   }
 
-  async #joined(from: NodeId, member: NewMember, proof: ShownProof): Promise<Admitted> {
+  async #joined(from: NodeId, member: NewMember, proof: ShownProof, featureLevel: number): Promise<Admitted> {
     const { bearer } = proof;
     const token = bearer.type === 'token' ? this.#deps.tables.tokens.join(bearer.id) : undefined;
     const parties = { dialler: member.id, answerer: from, ...purposeOf({ type: 'join', member }) };
-    if (token && isProof(token.key, parties, proof)) return this.#admit(token.id, member);
+    if (token && isProof(token.key, parties, proof)) return this.#admit(token.id, member, featureLevel);
     const message = `node ${member.id} has not proved to ${from} that it holds a join token, and asks for this`;
     return fail({ code: 'NOT_PROVED', message });
   }
@@ -116,15 +118,20 @@ export class Admission {
    * A use of the token. A member that never heard that it was let in is let in again as what it is: it announces what
    * is new of it. What it proved once any member can bring again, as often as it likes.
    */
-  async #admit(tokenId: TokenId, member: NewMember): Promise<Admitted> {
+  async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<Admitted> {
     const { tables, clock } = this.#deps;
+    if (featureLevel < tables.featureLevel) return this.#outdated(featureLevel);
     const atMs = clock.nowMs();
     const token = tables.tokens.join(tokenId);
     const known = tables.member(member.id);
     if (known && token?.revokedAtMs === null) return succeed(known);
     const mayVote = token?.role !== 'worker';
     const row = { ...member, mayVote, joinedBy: tokenId, joinedAtMs: atMs };
-    return this.#commit(row, { type: 'member-admit', member: row, tokenId, atMs });
+    return this.#commit(row, { type: 'member-admit', member: row, tokenId, atMs, featureLevel });
+  }
+
+  #outdated(featureLevel: number): Admitted {
+    return fail({ code: 'OUTDATED', message: upgradeAdvice(featureLevel, this.#deps.tables.featureLevel) });
   }
 
   async #commit(row: Member, command: Command): Promise<Admitted> {
@@ -138,6 +145,8 @@ export class Admission {
     if (outcome.value.ok) return succeed(tables.member(row.id) ?? row);
     const { code } = outcome.value;
     if (isTokenFault(code)) return fail({ code, message: TOKEN_ADVICE[code] });
+    if (code === 'OUTDATED' && command.type === 'member-admit')
+      return this.#outdated(advertisedLevel(command));
     if (code === 'FULL') return fail(FULL);
     if (code === 'REMOVED') return fail({ code, message: NOT_AGAIN });
     return fail({ code: 'NOT_PROVED', message: `the cluster doesn't know that join token (${code})` });

@@ -17,7 +17,6 @@ import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { chooseInstrument, type InstrumentChoice, SIMULATED_UNASKED_S } from './instrument-choice.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { programOf } from './misfits.ts';
 import type { DomainOffer } from './offers.ts';
 import { type Propose, unavailable } from './propose.ts';
@@ -280,9 +279,9 @@ export class BenchmarkService {
       ...geometryOf(course),
       cpuModel: this.#deps.board.get(domain.node)?.notice.cpuModel ?? 'unknown',
       node: domain.node,
-      points: isKnownToAll('keepsBandwidth', this.#deps) ? points : withoutBandwidth(points),
+      points,
       ...(beyond !== null && beyond.length > 0 && { beyond }),
-      ...(pages !== null && isKnownToAll('keepsFootprints', this.#deps) && { pages }),
+      ...(pages !== null && { pages }),
       measuredAtMs: this.#deps.clock.nowMs(),
     };
     const outcome = await this.#deps.propose({ type: 'profile-put', profile });
@@ -293,7 +292,7 @@ export class BenchmarkService {
 
   #wantsCurve(ways: number, course: Course): Pick<Measure, 'wantsCurve'> {
     const isWhole = ways === geometryOf(course).ways && TRAITS[course.profiler].simulates;
-    return isWhole && isKnownToAll('keepsCurves', this.#deps) ? { wantsCurve: true } : {};
+    return isWhole ? { wantsCurve: true } : {};
   }
 }
 
@@ -301,9 +300,6 @@ export class BenchmarkService {
 function splitAt(ways: number, all: readonly ProfilePoint[]) {
   return { points: all.filter((each) => each.ways <= ways), beyond: all.filter((each) => each.ways > ways) };
 }
-
-const withoutBandwidth = (points: readonly ProfilePoint[]): ProfilePoint[] =>
-  points.map(({ ways, seconds }) => ({ ways, seconds }));
 
 /**
  * Half of the input size; null where there is none, or where the command names the size, too: the program would be given

@@ -26,12 +26,12 @@ import { BlobReplicator } from './blob-replicator.ts';
 import { Courier, type CourierDependencies } from './courier.ts';
 import { type DeletedTask, deleteTask } from './delete-task.ts';
 import { Dispatcher, type DispatcherDependencies } from './dispatcher.ts';
+import { LevelRaiser } from './feature-level.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,
   putFoundingToken,
 } from './founding-token.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
 import { Reconciler } from './reconciler.ts';
 import { ReportDesk } from './report-desk.ts';
@@ -87,6 +87,7 @@ export class Master {
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
   readonly #autopilot: Autopilot;
+  readonly #levelRaiser: LevelRaiser;
   readonly #retention: Retention;
   readonly #stragglers: Stragglers;
   readonly succession: Succession;
@@ -143,8 +144,6 @@ export class Master {
       self: mesh.id,
       scheduler: this.scheduler,
       predictor: dependencies.host,
-      lendsSpare: () => isKnownToAll('keepsSpareWays', dependencies),
-      letsYield: () => isKnownToAll('keepsYields', dependencies),
     });
     this.runs = new RunService(options, {
       ...dependencies,
@@ -167,7 +166,6 @@ export class Master {
     this.#reportDesk = new ReportDesk({
       ...dependencies,
       ...{ propose, replicate, mayMove },
-      isKnownToAll: (what) => isKnownToAll(what, dependencies),
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     this.#stragglers = new Stragglers({ ...dependencies, scheduler: this.scheduler, vault });
@@ -175,6 +173,7 @@ export class Master {
     this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
     this.#autopilot = new Autopilot(options, dependencies);
     this.#retention = new Retention(options, { ...dependencies, propose });
+    this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
     this.succession = new Succession(dependencies);
     this.admission = new Admission({ ...dependencies, propose });
     this.#putFoundingToken = () => putFoundingToken(options, { ...dependencies, self: mesh.id, propose });
@@ -189,6 +188,7 @@ export class Master {
 
   start(): void {
     this.#traces?.start();
+    this.#levelRaiser.start();
     this.#announce();
     void this.#putFoundingToken();
     this.scheduler.start();
@@ -216,6 +216,7 @@ export class Master {
     this.#stragglers.stop();
     this.#reconciler.stop();
     this.scheduler.stop();
+    this.#levelRaiser.stop();
     this.#traces?.stop();
   }
 

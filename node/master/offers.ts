@@ -67,13 +67,10 @@ function toldOf(node: NodeId, runs: Shares): LentWays {
  * it has lent and still could: less than its ways, where some are kept for everything else on the machine.
  */
 export function offersOf(
-  notices: readonly Pick<
-    CapacityNotice,
-    'node' | 'domains' | 'runs' | 'takesRuns' | 'labels' | 'keepsYields'
-  >[],
+  notices: readonly Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns' | 'labels'>[],
   lent: readonly Pick<LentWays, 'on'>[],
 ): DomainOffer[] {
-  return notices.flatMap(({ node, domains, runs, takesRuns, labels, keepsYields }) => {
+  return notices.flatMap(({ node, domains, runs, takesRuns, labels }) => {
     const byItsWord = toldOf(node, runs).on(node);
     const byOurs = lent.map((each) => each.on(node));
     return domains.map(({ id, ways: all, freeWays, wayBytes, cpus, minWays }) => {
@@ -82,7 +79,7 @@ export function offersOf(
       const ways = Math.min(all, freeWays + lentThere);
       const here = sumOf(byOurs, id);
       const isClosed = !takesRuns || here.alone > 0;
-      const yielded = keepsYields === true ? here.yieldingWays : 0;
+      const yielded = here.yieldingWays;
       return {
         node,
         domain: id,

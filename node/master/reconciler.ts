@@ -12,7 +12,6 @@ import type { Mesh } from '../mesh/types.ts';
 import type { Cancel, Clock, Logger } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { Dispatcher } from './dispatcher.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { culpritOf, startedShortlyBefore } from './suspects.ts';
 
 const PERIOD_MS = 1_000;
@@ -24,7 +23,7 @@ export const NODE_LOST_MS = 10_000;
 
 export interface ReconcilerDependencies {
   readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly dispatcher: Dispatcher;
   readonly call: Mesh['call'];
   /** Of this master: a worker tells an earlier one nothing. */
@@ -155,10 +154,9 @@ export class Reconciler {
     const isDeath = diedAtMs !== null && !tables.isDrained(node);
     const young = placed.filter((run) => isDeath && startedShortlyBefore(run, diedAtMs));
     const culprit = culpritOf(node, young);
-    const mayTell = isKnownToAll('keepsDeaths', this.#deps);
     for (const run of placed) {
       if (run === culprit) await dispatcher.fail(run, this.#verdict(run, node));
-      else await dispatcher.requeue(run, reason, mayTell && young.includes(run) ? { died: true } : {});
+      else await dispatcher.requeue(run, reason, young.includes(run) ? { died: true } : {});
     }
   }
 

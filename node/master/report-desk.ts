@@ -18,8 +18,6 @@ export interface ReportDeskDependencies {
   readonly propose: Propose;
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
-  /** Whether all members keep that of a run. */
-  readonly isKnownToAll: (what: 'keepsCancelled' | 'keepsReasons') => boolean;
   /** Whether a run that this node could not start may go to another. */
   readonly mayMove: (run: Run, from: NodeId) => boolean;
   readonly clock: Clock;
@@ -139,8 +137,7 @@ export class ReportDesk {
   #runOf(from: NodeId, { runId, attempt, term }: Fence): Run | null {
     const run = this.#deps.tables.run(runId);
     if (run === undefined || run.assignment === null) return null;
-    const isOpen =
-      run.state === 'cancelled' && run.result === null && this.#deps.isKnownToAll('keepsCancelled');
+    const isOpen = run.state === 'cancelled' && run.result === null;
     if (!isPlaced(run) && !isOpen) return null;
     const { assignment } = run;
     const isTheirs = assignment.attempt === attempt && assignment.term === term && assignment.node === from;
@@ -173,9 +170,7 @@ export class ReportDesk {
     if (!stdout.ok) return stdout;
     const stderr = await storeOutput(result.stderr, shelf, onStored);
     if (!stderr.ok) return stderr;
-    const { neighbours: _, ...older } = result;
-    const kept = this.#deps.isKnownToAll('keepsReasons') ? result : older;
-    return { ok: true, value: { ...kept, stdout: stdout.value, stderr: stderr.value } };
+    return { ok: true, value: { ...result, stdout: stdout.value, stderr: stderr.value } };
   }
 }
 

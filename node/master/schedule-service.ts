@@ -7,7 +7,6 @@ import type { Clock, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { readTimetable } from '../timetable.ts';
 import { nextDue } from './due-times.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { ScheduleRequest } from './requests.ts';
 import { inputSizeOf } from './submission.ts';
@@ -27,7 +26,7 @@ export interface ScheduleView extends ScheduleState {
 
 export interface ScheduleServiceDependencies {
   readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly timekeeper: Pick<Timekeeper, 'troubleOf'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -107,10 +106,7 @@ export class ScheduleService {
       const message = `there are ${MAX_SCHEDULES} schedules, which is the most; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
-    if (isKnownToAll('keepsSchedules', this.#deps)) return null;
-    const message =
-      'a member is of a version that knows no schedules, or was not heard since this master started: update or start it, or remove it (GET /cluster lists them)';
-    return fail({ code: 'CONFLICT', message });
+    return null;
   }
 }
 

@@ -29,7 +29,6 @@ import { type CrowdingDependencies, FEW_DOMAINS } from './crowding.ts';
 import { DeferredRuns } from './deferred-runs.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { FunctionLimits } from './function-limits.ts';
-import { isKnownToAll, whyUnknown } from './known-to-all.ts';
 import { Misfits } from './misfits.ts';
 import { OfferBook } from './offer-book.ts';
 import type { DomainOffer } from './offers.ts';
@@ -165,7 +164,7 @@ export class Scheduler {
     if (spec.purpose !== 'run' || spec.pinnedTo !== null || unfit.length + 1 >= MAX_UNFIT) return false;
     const isOther = ({ node, takesRuns }: DomainOffer): boolean =>
       takesRuns !== false && node !== from && !unfit.includes(node);
-    return isKnownToAll('keepsUnfit', this.#deps) && this.domains().some(isOther);
+    return this.domains().some(isOther);
   }
 
   /** What must be mended on other nodes; null: nothing. */
@@ -207,11 +206,7 @@ export class Scheduler {
   }
 
   /** Commits a new run, placed or waiting. */
-  async admit(asked: RunSpec): Promise<Answer<Run>> {
-    const { traceparent, ...untraced } = asked;
-    const spec = traceparent && !isKnownToAll('keepsTraces', this.#deps) ? untraced : asked;
-    const unknown = whyUnknown(spec, this.#deps);
-    if (unknown !== null) return fail({ code: 'CONFLICT', message: unknown });
+  async admit(spec: RunSpec): Promise<Answer<Run>> {
     const candidate = createRun(spec, null);
     const assignment = spec.after === undefined ? this.#placeNow(candidate) : null;
     const full = assignment ? null : this.#fullQueueOf(spec);
@@ -345,7 +340,7 @@ export class Scheduler {
       attempt: run.attempts + 1,
       // The run may be of a master whose clock is ahead.
       atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
-      ...(isKnownToAll('keepsReasons', this.#deps) && { reason }),
+      reason,
     };
   }
 

@@ -8,7 +8,6 @@ import { isPlaced, type Run } from '../../protocols/schema/run.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Cancel, Clock, Logger, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import type { Scheduler } from './scheduler.ts';
 import { MUCH_LONGER, usualSeconds } from './usual-time.ts';
 import type { Vault } from './vault.ts';
@@ -21,7 +20,7 @@ const AT_ONCE = 8;
 
 export interface StragglersDependencies {
   readonly tables: Pick<Tables, 'members' | 'activeRuns' | 'runTimes' | 'profiles'>;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly scheduler: Pick<Scheduler, 'race'>;
   readonly vault: Pick<Vault, 'open' | 'seal'>;
   readonly clock: Clock;
@@ -57,8 +56,7 @@ export class Stragglers {
     this.#isBusy = true;
     try {
       const found = this.#find();
-      if (found.length > 0 && isKnownToAll('keepsRaces', this.#deps))
-        await Promise.all(found.slice(0, AT_ONCE).map((each) => this.#race(each)));
+      if (found.length > 0) await Promise.all(found.slice(0, AT_ONCE).map((each) => this.#race(each)));
     } finally {
       this.#isBusy = false;
     }

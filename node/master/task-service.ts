@@ -13,18 +13,11 @@ import { Turns } from '../turns.ts';
 import { isArchive, unpack } from '../worker/archive.ts';
 import { splitCommand } from '../worker/command.ts';
 import { warmWords } from '../worker/warm/shims.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { Upload } from './requests.ts';
 import { commandFor, flawOf, functionNameOf } from './submission.ts';
 import { isTenant, storedBytes, unknownTenant } from './tenant-service.ts';
 import { STALE_KEY, type Vault } from './vault.ts';
-
-const TOO_OLD: Answer<never> = fail({
-  code: 'CONFLICT',
-  message:
-    'some members are down, or of a version that knows no limits of functions: start and update them first',
-});
 
 export interface TaskServiceOptions {
   readonly maxUploadBytes: number;
@@ -35,7 +28,7 @@ export interface TaskServiceDependencies {
     Tables,
     'members' | 'tasks' | 'task' | 'tenants' | 'taskNamed' | 'versionsOf' | 'profiles'
   >;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly shelf: FileShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
@@ -69,8 +62,6 @@ export class TaskService {
     );
     if (!stored.ok) return refuseUpload(stored.error);
     const { name, command, entry, environment, secrets, warm, needs, maxRunning } = upload.fields();
-    if (maxRunning !== undefined && !isKnownToAll('keepsLimits', this.#deps)) return TOO_OLD;
-    if (needs !== undefined && !isKnownToAll('keepsNeeds', this.#deps)) return TOO_OLD;
     const words = command === null ? null : splitCommand(command);
     if (words && !words.ok) return fail({ code: 'BAD_REQUEST', message: words.error.message });
     const started = await this.#lookInto(upload.fileName, stored.value.sha256, entry, Buffer.concat(head));
@@ -135,7 +126,6 @@ export class TaskService {
 
   /** How many runs of its function there may be at a time; null: as many as there is room for. */
   async limit(taskId: string, maxRunning: number | null): Promise<Answer<void>> {
-    if (!isKnownToAll('keepsLimits', this.#deps)) return TOO_OLD;
     const outcome = await this.#deps.propose({ type: 'task-limit', taskId, maxRunning });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(undefined);

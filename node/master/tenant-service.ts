@@ -8,10 +8,8 @@ import {
   type Tenant,
   tenantOf,
 } from '../../protocols/schema/tenant.ts';
-import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -32,7 +30,6 @@ const MOST_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
   readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
   readonly scheduler: Pick<Scheduler, 'has'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -56,10 +53,6 @@ export class TenantService {
   async put(name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Promise<Answer<TenantView>> {
     const { tables, propose, clock } = this.#deps;
     const { tenants } = tables;
-    if (!isKnownToAll('keepsTenants', this.#deps)) {
-      const message = 'some members are down, or of a version without tenants: start and update them first';
-      return fail({ code: 'CONFLICT', message });
-    }
     const [whole] = lineageOf(name).filter((part) => part !== name && tenants.get(part) === undefined);
     if (whole !== undefined)
       return fail({

@@ -57,10 +57,6 @@ export interface WayPlannerDependencies {
   /** This node, the master. */
   readonly self: NodeId;
   readonly tables: Tables;
-  /** Whether nodes lend runs spare ways. */
-  readonly lendsSpare: () => boolean;
-  /** Whether they let runs yield their ways. */
-  readonly letsYield: () => boolean;
   readonly scheduler: Pick<Scheduler, 'domains'>;
   readonly predictor: Predictor;
   readonly clock: Clock;
@@ -133,24 +129,19 @@ export class WayPlanner {
       prediction,
       model: predictor.info(),
       sensitive,
-      yields:
-        question.maxSlowdown === null &&
-        sensitive &&
-        choice !== null &&
-        seen !== null &&
-        this.#deps.letsYield(),
+      yields: question.maxSlowdown === null && sensitive && choice !== null && seen !== null,
     };
   }
 
   /** Whether its node will lend it the free ways that help it, which it would keep from others if they were its own. */
   #getsSpareWays({ fullCacheSeconds }: Prediction, seen: Prediction | null): boolean {
     const isLong = (fullCacheSeconds ?? 0) >= LONG_SECONDS;
-    return isLong && seen !== null && this.#deps.lendsSpare();
+    return isLong && seen !== null;
   }
 
   /** Expected of a run with 1, 2, … ways of `cache`; null where more than `ways` would not help, as far as is known. */
   slowdowns(spec: RunSpec, ways: number, cache: CacheGeometry): readonly number[] | null {
-    if (spec.choice === null || !spec.sensitive || !this.#deps.lendsSpare()) return null;
+    if (spec.choice === null || !spec.sensitive) return null;
     const slowdown = this.expected(spec, cache)?.believed.slowdown;
     if (slowdown === undefined || spec.yields === true) return slowdown ?? null;
     const own = slowdown[ways - 1] ?? 1;

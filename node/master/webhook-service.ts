@@ -5,7 +5,6 @@ import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { Courier } from './courier.ts';
-import { isKnownToAll } from './known-to-all.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { WebhookRequest } from './requests.ts';
 import { STALE_KEY, type Vault } from './vault.ts';
@@ -20,7 +19,7 @@ export interface WebhookView extends WebhookState {
 
 export interface WebhookServiceDependencies {
   readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get' | 'abilities'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly courier: Pick<Courier, 'troubleOf'>;
   readonly vault: Pick<Vault, 'seal'>;
   readonly propose: Propose;
@@ -71,10 +70,7 @@ export class WebhookService {
       const message = `there are ${MAX_WEBHOOKS} webhooks, which is the most; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
-    if (isKnownToAll('keepsWebhooks', this.#deps)) return null;
-    const message =
-      'a member is of a version that knows no webhooks, or was not heard since this master started: update or start it, or remove it (GET /cluster lists them)';
-    return fail({ code: 'CONFLICT', message });
+    return null;
   }
 
   #view(name: string): WebhookView | undefined {

@@ -33,17 +33,11 @@ export class CapacityBoard {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #heard = new Map<NodeId, Known>();
-  #abilities: object = {};
   readonly #listeners = new Set<(notice: CapacityNotice) => void>();
 
   constructor(dependencies: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
-  }
-
-  /** Another one whenever a node may be able to do what it wasn't, or no longer what it was. */
-  get abilities(): object {
-    return this.#abilities;
   }
 
   /** False for a notice that isn't heeded: gossip may reorder, and lie. */
@@ -55,7 +49,6 @@ export class CapacityBoard {
     const pastStarts = isRestart
       ? [known.notice.startedAtMs, ...known.pastStarts].slice(0, MAX_PAST_STARTS)
       : (known?.pastStarts ?? []);
-    if (known === undefined || !isAsAble(notice, known.notice)) this.#abilities = {};
     const doubted = known?.doubted === true && !isRestart;
     const aheadMs = notice.atMs === undefined ? null : notice.atMs - this.#clock.nowMs();
     this.#heard.set(notice.node, { notice, heardAtMs, aheadMs, pastStarts, doubted });
@@ -65,7 +58,7 @@ export class CapacityBoard {
 
   /** The node is no member any more. */
   forget(node: NodeId): void {
-    if (this.#heard.delete(node)) this.#abilities = {};
+    this.#heard.delete(node);
   }
 
   keepOnly(isMember: (node: NodeId) => boolean): void {
@@ -109,12 +102,4 @@ export class CapacityBoard {
 /** What stays as it is while a daemon runs. */
 function machineOf({ cpuModel, domains }: CapacityNotice): unknown {
   return [cpuModel, ...domains.map(({ id, ways, wayBytes, cpus }) => [id, ways, wayBytes, cpus])];
-}
-
-/** Abilities are what is told by a plain yes. */
-function isAsAble(now: CapacityNotice, before: CapacityNotice): boolean {
-  const [told, known]: Readonly<Record<string, unknown>>[] = [now, before];
-  for (const key in told) if ((told[key] === true) !== (known?.[key] === true)) return false;
-  for (const key in known) if (known[key] === true && told?.[key] !== true) return false;
-  return true;
 }

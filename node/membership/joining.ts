@@ -1,4 +1,5 @@
 /** Asks to be let into the cluster, of one member after the other, until one does. */
+import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { KnownPeer, NewMember } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff, spread } from '../back-off.ts';
@@ -12,7 +13,7 @@ const RETRY: BackOffRange = { firstMs: 250, longestMs: 5_000 };
 
 /** Why this node can't take part and must not go on trying. */
 export interface MembershipFailure {
-  readonly code: 'TOKEN' | 'OTHER_CLUSTER' | 'REMOVED';
+  readonly code: 'TOKEN' | 'OTHER_CLUSTER' | 'REMOVED' | 'OUTDATED';
   readonly message: string;
 }
 
@@ -54,7 +55,11 @@ export class Joining {
     for (const candidate of found) {
       if (this.#stopped) return succeed(undefined);
       const { target } = candidate;
-      const outcome = await mesh.join(target, { type: 'join', member: self() });
+      const outcome = await mesh.join(target, {
+        type: 'join',
+        member: self(),
+        featureLevel: SUPPORTED_LEVEL,
+      });
       if (this.#stopped) return succeed(undefined);
       if (outcome.ok && outcome.value.response.type === 'admitted') {
         const { clusterId, members } = outcome.value.response;
@@ -65,6 +70,7 @@ export class Joining {
       const refusal = outcome.ok ? outcome.value.response : outcome.error;
       const reason = 'message' in refusal ? refusal.message : 'unexpected answer';
       if (candidate.isFound && 'code' in refusal && refusal.code === 'SELF') continue;
+      if ('code' in refusal && refusal.code === 'OUTDATED') useless = { code: 'OUTDATED', message: reason };
       if ('code' in refusal && isFinal(refusal.code, candidate)) useless = { code: 'TOKEN', message: reason };
       logger.warn({ target, reason, retryInMs: delayMs }, 'join failed');
     }

@@ -4,8 +4,10 @@
  * The members table says who is a member; the gate of the mesh follows it. Before a new member has the log up to
  * its own row, the peers named by whoever let it in stand for the table.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { isValid } from '../../protocols/schema/check.ts';
+import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { MAX_TOLD_ADDRESSES, PeerId } from '../../protocols/schema/fields.ts';
 import type { KnownPeer, Member, NewMember } from '../../protocols/schema/member.ts';
 import type { JoinRequest, JoinResponse, ShownProof } from '../../protocols/schema/messages.ts';
@@ -195,7 +197,8 @@ export class Membership {
     }
     if (leader === null) return refuse('NO_MASTER', 'the cluster has no master right now');
     const { member } = request;
-    const answer = await this.#deps.mesh.call(leader, { type: 'admit-joiner', member, proof });
+    const featureLevel = advertisedLevel(request);
+    const answer = await this.#deps.mesh.call(leader, { type: 'admit-joiner', member, proof, featureLevel });
     if (!answer.ok) return refuse('NO_MASTER', answer.error.message);
     if (answer.value.type === 'refused') return answer.value;
     if (answer.value.type !== 'ok') return refuse('NO_MASTER', 'the master is changing');
@@ -236,7 +239,8 @@ export class Membership {
     members: readonly KnownPeer[],
   ): Promise<JoinResponse> {
     if (this.#removed) return refuse('REMOVED', REMOVED);
-    if (this.#identity?.clusterId === clusterId) return { type: 'accepted', member: this.self() };
+    if (this.#identity?.clusterId === clusterId)
+      return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
     if (this.#identity && !(this.#identity.founder && this.#deps.tables.isEmpty)) {
       return refuse(
         'NOT_EMPTY',
@@ -249,7 +253,7 @@ export class Membership {
     await this.#adopt({ clusterId, peers: members, introducer: from });
     this.#deps.consensus.introduce([from]);
     this.#joining.later(KNOWN_GRACE_MS);
-    return { type: 'accepted', member: this.self() };
+    return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
   }
 
   /** A node that was started alone and has done nothing yet may follow a later `--join`. */

@@ -1,5 +1,7 @@
 /** How a log goes on as that of a new cluster of one node. */
+
 import type { Command } from '../../protocols/schema/command.ts';
+import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { Entry, NodeId } from '../consensus/types.ts';
 import { saveIdentity } from '../membership/cluster-identity.ts';
@@ -55,5 +57,6 @@ function commandsOf(
   return [
     { type: 'audit', entry },
     ...removed.map(({ id }): Command => ({ type: 'member-remove', id, atMs })),
+    { type: 'feature-level', level: SUPPORTED_LEVEL, members: [node] },
   ];
 }

@@ -2,8 +2,10 @@
  * What this node tells of itself: its capacity to all, the cluster's digest while it is master, everything to who
  * inspects it.
  */
+
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../protocols/schema/capacity.ts';
+import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { Inspection } from '../../protocols/schema/views.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -69,27 +71,11 @@ export class SelfDescription {
       version,
       startedAtMs: this.#startedAtMs,
       atMs: this.#deps.clock.nowMs(),
-      keepsBandwidth: true,
-      keepsCurves: true,
-      keepsFootprints: true,
-      keepsUnfit: true,
-      keepsDeaths: true,
-      keepsLimits: true,
-      keepsTenants: true,
-      keepsCancelled: true,
-      keepsSpareWays: true,
-      keepsNeeds: true,
+      featureLevel: SUPPORTED_LEVEL,
+      ...LEGACY_FLAGS,
       mostMemoryBytes: memoryLimit,
-      keepsYields: true,
       ...(labels.length > 0 && { labels }),
-      keepsRaces: true,
-      keepsFanIn: true,
-      keepsPreferences: true,
-      keepsReasons: true,
       missingInterpreters: this.#deps.interpreters.missing,
-      keepsTraces: true,
-      keepsSchedules: true,
-      keepsWebhooks: true,
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
       ...readMachine(),

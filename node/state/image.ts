@@ -3,9 +3,11 @@
  * of their nouns; what is derived from them isn't written. The first byte of each chunk is the version of this form: a
  * change takes the next and goes on reading the old ones.
  */
+
 import Type from 'typebox';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
+import { FeatureLevel } from '../../protocols/schema/features.ts';
 import {
   Command,
   InputSize,
@@ -45,6 +47,8 @@ const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence({ maxL
 
 export const Row = Type.Union([
   row('versions', { versions: TableVersions }),
+  /** Absent at level 1, whose nodes cannot read this row. */
+  row('feature-level', { level: FeatureLevel }),
   row('member', { member: Member }),
   /** A member that takes no new runs. */
   row('drained', { id: NodeId }),

@@ -3,9 +3,11 @@
  * entries give the same tables on every node. Indexes are derived and never stored. The file is long because a command
  * may change several tables in one step, and all of them are read and put back as one.
  */
+
 import { createHash } from 'node:crypto';
 import type { TableVersions } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
+import { advertisedLevel, BASE_LEVEL } from '../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../protocols/schema/fields.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import { isTerminal, MAX_KEPT_RUNS, type Run } from '../../protocols/schema/run.ts';
@@ -113,6 +115,7 @@ export class Tables implements StateMachine<ApplyResult> {
   readonly #keptFinishedRuns: number;
   readonly #keptFinishedBytes: number;
   #finishedBytes = 0;
+  #featureLevel = BASE_LEVEL;
 
   constructor(options: { readonly keptFinishedRuns?: number; readonly keptFinishedBytes?: number } = {}) {
     this.#keptFinishedRuns = options.keptFinishedRuns ?? MAX_KEPT_RUNS;
@@ -158,6 +161,7 @@ export class Tables implements StateMachine<ApplyResult> {
     this.#webhooks.clear();
     Object.assign(this.#versions, NO_CHANGES);
     this.#finishedBytes = 0;
+    this.#featureLevel = BASE_LEVEL;
   }
 
   /** All that is in the tables now, in chunks that are made when they are asked for: rows are replaced, not changed. */
@@ -169,6 +173,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const profiles = [...this.#profiles.values()].flatMap((bySize) => [...bySize.values()]);
     return encodeRows([
       { type: 'versions', versions: this.versions() },
+      ...this.#levelRows(),
       this.#clusterKeys.row(),
       this.#models.row(),
       ...this.#tokens.rows(),
@@ -210,6 +215,10 @@ export class Tables implements StateMachine<ApplyResult> {
     return () => this.#listeners.delete(listener);
   }
 
+  /** The committed feature level, which every member supports. */
+  get featureLevel(): number {
+    return this.#featureLevel;
+  }
   /** The same list until one of them changes. */
   members(): readonly Member[] {
     this.#memberList ??= [...this.#members.values()];
@@ -325,13 +334,22 @@ export class Tables implements StateMachine<ApplyResult> {
     // Nodes that don't know these yet have the same while there are none.
     for (const table of [this.#tenants, this.#schedules, this.#webhooks])
       if (!table.isEmpty) tables.push(table);
+    tables.push(...this.#levelRows());
     return createHash('sha256').update(JSON.stringify(tables, inOrder)).digest('hex');
+  }
+
+  /** Empty at level 1, where snapshots and fingerprints must equal those of nodes that know no levels. */
+  #levelRows(): Row[] {
+    return this.#featureLevel > BASE_LEVEL ? [{ type: 'feature-level', level: this.#featureLevel }] : [];
   }
 
   #restore(row: Row): void {
     switch (row.type) {
       case 'versions':
         Object.assign(this.#versions, row.versions);
+        break;
+      case 'feature-level':
+        this.#featureLevel = row.level;
         break;
       case 'member':
         this.#members.set(row.member.id, row.member);
@@ -421,6 +439,8 @@ export class Tables implements StateMachine<ApplyResult> {
         return this.#removeMember(command);
       case 'member-drain':
         return this.#drainMember(command);
+      case 'feature-level':
+        return this.#raiseLevel(command);
       case 'master-begin':
         return OK;
       case 'join-token-put':
@@ -510,7 +530,16 @@ export class Tables implements StateMachine<ApplyResult> {
     return this.#changed('members');
   }
 
-  #admit({ member, tokenId, atMs }: Extract<Command, { type: 'member-admit' }>): ApplyResult {
+  #raiseLevel({ level, members }: Extract<Command, { type: 'feature-level' }>): ApplyResult {
+    const checked = new Set(members);
+    if (level <= this.#featureLevel || this.members().some(({ id }) => !checked.has(id))) return STALE;
+    this.#featureLevel = level;
+    return OK;
+  }
+
+  #admit(command: Extract<Command, { type: 'member-admit' }>): ApplyResult {
+    if (advertisedLevel(command) < this.#featureLevel) return { ok: false, code: 'OUTDATED' };
+    const { member, tokenId, atMs } = command;
     const isKnown = this.#members.has(member.id);
     if (!isKnown && this.#isFull()) return FULL;
     const fault = this.#tokens.use(member.id, isKnown, tokenId, atMs);

@@ -33,6 +33,7 @@ export type ApplyResult =
         | 'MALFORMED'
         | 'REMOVED'
         | 'FULL'
+        | 'OUTDATED'
         | 'IN_USE'
         | TokenFault;
       readonly runId?: string;

@@ -5,8 +5,10 @@
  * before it answers; after a crash a batch is there whole or not at all. What LevelDB loses otherwise it doesn't tell:
  * that shows by `log-mark.ts`, and by the checksums of the entries.
  */
+
 import { mkdir, readdir } from 'node:fs/promises';
 import { Level } from 'level';
+import { BASE_LEVEL, SUPPORTED_LEVEL, upgradeAdvice } from '../../protocols/schema/features.ts';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
 import {
@@ -24,8 +26,8 @@ import {
   BASE_KEY,
   type Database,
   entryKey,
-  FORMAT,
   FORMAT_KEY,
+  formatAt,
   HEAD_KEY,
   IMAGE_END,
   IMAGE_PREFIX,
@@ -33,6 +35,7 @@ import {
   LOG_END,
   LOG_PREFIX,
   type Operation,
+  readFeatureLevel,
   VALUE_PREFIX,
 } from './log-keys.ts';
 import { LogMark } from './log-mark.ts';
@@ -108,9 +111,12 @@ async function refuseForeign(directory: string): Promise<void> {
 
 /** @returns whether it was made just now */
 async function checkFormat(database: Database, directory: string): Promise<boolean> {
+  const level = await readFeatureLevel(database);
+  if (level !== null && level > SUPPORTED_LEVEL)
+    throw new LogStoreError('FOREIGN', `cannot open ${directory}: ${upgradeAdvice(SUPPORTED_LEVEL, level)}`);
+  if (level !== null) return false;
   const format = await database.get(FORMAT_KEY);
   const found = format === undefined ? null : new TextDecoder().decode(format);
-  if (found === FORMAT) return false;
   if (found === 'fsched-log-2') {
     await upgradeFormat2(database);
     return false;
@@ -122,7 +128,7 @@ async function checkFormat(database: Database, directory: string): Promise<boole
       `it is a database of something else, with the key ${JSON.stringify(key.slice(0, 40))}`,
     );
   }
-  await database.put(FORMAT_KEY, new TextEncoder().encode(FORMAT), { sync: true });
+  await database.put(FORMAT_KEY, formatAt(BASE_LEVEL), { sync: true });
   return true;
 }
 
@@ -241,7 +247,10 @@ class LevelLogStore implements LogStore {
 
   async clear(): Promise<void> {
     await this.#inTurn(async () => {
-      const operations: Operation[] = [{ type: 'del', key: BASE_KEY }];
+      const operations: Operation[] = [
+        { type: 'del', key: BASE_KEY },
+        { type: 'put', key: FORMAT_KEY, value: formatAt(BASE_LEVEL) },
+      ];
       for (const [gte, lt] of [
         [LOG_PREFIX, LOG_END],
         [IMAGE_PREFIX, IMAGE_END],
@@ -250,6 +259,13 @@ class LevelLogStore implements LogStore {
       }
       await this.#commit(operations, NOTHING);
       this.#base = FROM_THE_FIRST;
+    });
+  }
+
+  requireFeatureLevel(level: number): Promise<void> {
+    return this.#inTurn(async () => {
+      const recorded = (await readFeatureLevel(this.#database)) ?? BASE_LEVEL;
+      if (level > recorded) await this.#database.put(FORMAT_KEY, formatAt(level), { sync: true });
     });
   }
 

@@ -6,7 +6,9 @@
  * an image of the state after that entry; `value/` + name -> value of the node. What stands there is told by
  * `log-records.ts`.
  */
+
 import type { Level } from 'level';
+import { BASE_LEVEL } from '../../protocols/schema/features.ts';
 
 export const FORMAT_KEY = 'format';
 export const FORMAT = 'fsched-log-3';
@@ -28,3 +30,17 @@ export const digits = (index: number, count: number): string => String(index).pa
 export const entryKey = (index: number): string => LOG_PREFIX + digits(index, 16);
 export const imageKey = (index: number, chunk: number): string =>
   `${IMAGE_PREFIX}${digits(index, 16)}/${digits(chunk, 8)}`;
+
+const LEVEL_PREFIX = `${FORMAT}, feature level `;
+
+/** The level is part of the format name, because that is the one thing that a level 1 build checks and reports. */
+export const formatAt = (level: number): Uint8Array =>
+  new TextEncoder().encode(level === BASE_LEVEL ? FORMAT : LEVEL_PREFIX + level);
+
+/** Returns the feature level that the log requires, or null if its format is unknown. */
+export async function readFeatureLevel(database: Database): Promise<number | null> {
+  const format = new TextDecoder().decode(await database.get(FORMAT_KEY));
+  if (format === FORMAT) return BASE_LEVEL;
+  const level = format.slice(LEVEL_PREFIX.length);
+  return format.startsWith(LEVEL_PREFIX) && /^\d+$/.test(level) ? Number(level) : null;
+}

@@ -14,14 +14,13 @@ import {
   BASE_KEY,
   type Database,
   entryKey,
-  FORMAT,
-  FORMAT_KEY,
   HEAD_KEY,
   IMAGE_END,
   IMAGE_PREFIX,
   imageKey,
   LOG_END,
   LOG_PREFIX,
+  readFeatureLevel,
 } from './log-keys.ts';
 import { LogMark, type Progress } from './log-mark.ts';
 import {
@@ -81,8 +80,7 @@ export async function salvageLog(directory: string): Promise<Salvage | null> {
 async function rebuild(directory: string, why: string): Promise<Salvage> {
   const database = await openAnyhow(directory);
   try {
-    const format = new TextDecoder().decode((await database.get(FORMAT_KEY)) ?? new Uint8Array());
-    if (format !== FORMAT) throw damaged(directory, 'nothing is left of it');
+    if ((await readFeatureLevel(database)) === null) throw damaged(directory, 'nothing is left of it');
     const marked = await LogMark.read(`${directory}.mark`).catch(() => null);
     const head = await read<Head | null>(database, HEAD_KEY, decodeHead, null);
     const { lastIndex, lastCheck, voters } = await cutOff(database);

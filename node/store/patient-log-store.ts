@@ -88,6 +88,10 @@ export class PatientLogStore implements LogStore {
     return this.#inTurn((store) => store.clear());
   }
 
+  requireFeatureLevel(level: number): Promise<void> {
+    return this.#inTurn((store) => store.requireFeatureLevel(level));
+  }
+
   get(name: string): Promise<Uint8Array | null> {
     return this.#inTurn((store) => store.get(name));
   }

@@ -19,5 +19,8 @@ export const purposeOf = (
   request: JoinRequest,
 ): { readonly purpose: string; readonly about: Uint8Array } => ({
   purpose: request.type,
-  about: digestOf(encode(JoinRequest, request)),
+  // The feature level is not signed: a level 1 node drops the field before it verifies the digest.
+  about: digestOf(
+    encode(JoinRequest, request.type === 'join' ? { type: 'join', member: request.member } : request),
+  ),
 });

@@ -1,7 +1,9 @@
 /**
  * What nodes gossip: their capacity, and the master's digest of the cluster. Hints: nothing is decided by them alone.
  */
+
 import Type from 'typebox';
+import { FeatureLevel, LEGACY_FLAGS } from './features.ts';
 import {
   Attempt,
   amount,
@@ -106,6 +108,12 @@ export const machine = {
   troubles: listOf(sentence({ maxLength: 1024 }), 16, { description: 'What its operator must mend.' }),
 };
 
+const Flag = Type.Optional(Type.Literal(true));
+const legacyFlags = Object.fromEntries(Object.keys(LEGACY_FLAGS).map((flag) => [flag, Flag])) as Record<
+  keyof typeof LEGACY_FLAGS,
+  typeof Flag
+>;
+
 export const CapacityNotice = Type.Refine(
   Type.Object(
     {
@@ -116,46 +124,13 @@ export const CapacityNotice = Type.Refine(
       startedAtMs: moment(),
       /** By its own clock; older versions don't tell. */
       atMs: Type.Optional(moment()),
-      /** That its tables keep the bandwidth of measured points; those of older versions drop it. */
-      keepsBandwidth: Type.Optional(Type.Literal(true)),
-      /** That they keep what one execution tells of all numbers of ways. */
-      keepsCurves: Type.Optional(Type.Literal(true)),
-      /** That they keep how many pages a program got that was benchmarked. */
-      keepsFootprints: Type.Optional(Type.Literal(true)),
-      /** That they keep which nodes could not start a run. */
-      keepsUnfit: Type.Optional(Type.Literal(true)),
-      /** That they keep which nodes died with a run. */
-      keepsDeaths: Type.Optional(Type.Literal(true)),
-      /** That they keep how many runs of a function there may be. */
-      keepsLimits: Type.Optional(Type.Literal(true)),
-      /** That they keep tenants, and what runs say of them, of urgency and of deadlines. */
-      keepsTenants: Type.Optional(Type.Literal(true)),
-      /** That they keep what a run had done until it was cancelled. */
-      keepsCancelled: Type.Optional(Type.Literal(true)),
-      /** That they keep how many ways a run had with spare ones, so that its time is taken for that of so many. */
-      keepsSpareWays: Type.Optional(Type.Literal(true)),
-      /** That they keep what a run needs beside ways. */
-      keepsNeeds: Type.Optional(Type.Literal(true)),
+      /** The highest level that the node supports. Absent at level 1. */
+      featureLevel: Type.Optional(FeatureLevel),
+      ...legacyFlags,
       /** The most memory that one run may have there; null: all. Older versions don't tell. */
       mostMemoryBytes: Type.Optional(nullable(whole())),
-      /** That they keep which runs yield their ways, and that its own do so. */
-      keepsYields: Type.Optional(Type.Literal(true)),
       /** What its operator says that it is good for. Older versions don't tell. */
       labels: Type.Optional(NodeLabels),
-      /** That they keep which runs are a second attempt at others. */
-      keepsRaces: Type.Optional(Type.Literal(true)),
-      /** That they keep what trace a run belongs to. */
-      keepsTraces: Type.Optional(Type.Literal(true)),
-      /** That they keep schedules. */
-      keepsSchedules: Type.Optional(Type.Literal(true)),
-      /** That they keep webhooks. */
-      keepsWebhooks: Type.Optional(Type.Literal(true)),
-      /** That they keep which nodes a run would rather be on. */
-      keepsPreferences: Type.Optional(Type.Literal(true)),
-      /** That they keep all runs that one comes after. */
-      keepsFanIn: Type.Optional(Type.Literal(true)),
-      /** That they keep why a run got its node, and how many others were in its cache. */
-      keepsReasons: Type.Optional(Type.Literal(true)),
       /** Of those that files are usually started by. Older versions don't tell. */
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
       ...machine,

@@ -1,7 +1,11 @@
 /** Commands of the log. Times were read by the proposer, because the state machine has no clock. */
+
 import Type from 'typebox';
+import { FeatureLevel } from './features.ts';
 import {
   Attempt,
+  listOf,
+  MAX_MEMBERS,
   moment,
   NodeId,
   nullable,
@@ -30,7 +34,18 @@ export const Command = Type.Union([
   /** The first member, or the new name or address of a known one. */
   command('member-put', { member: Member }),
   /** A node that proved a join token: counts as a use of it, and is refused when the token doesn't hold at `atMs`. */
-  command('member-admit', { member: Member, tokenId: TokenId, atMs: moment() }),
+  command('member-admit', {
+    member: Member,
+    tokenId: TokenId,
+    atMs: moment(),
+    /** The node's level, absent at level 1. `OUTDATED` if the cluster's level is higher when this is applied. */
+    featureLevel: Type.Optional(FeatureLevel),
+  }),
+  /**
+   * Raises the feature level. `members` are known to support it. `STALE` if the level would not rise, or if another
+   * member was admitted first: then it has no effect on any node, whether or not the node can read it.
+   */
+  command('feature-level', { level: FeatureLevel, members: listOf(NodeId, MAX_MEMBERS) }),
   /** The join token that it came in by is revoked with it, so that it can't come back by itself. */
   command('member-remove', { id: NodeId, atMs: moment() }),
   /**
@@ -49,7 +64,7 @@ export const Command = Type.Union([
   /** Of either kind. */
   command('token-revoke', { id: TokenId, atMs: moment() }),
   command('audit', { entry: AuditEntry }),
-  /** A new one, or what becomes of one. Only while all members know tenants. */
+  /** A new one, or what becomes of one. */
   command('tenant-put', { tenant: Tenant }),
   /** `IN_USE` while there are parts, tasks or runs of it. */
   command('tenant-delete', { name: TenantName }),
@@ -69,7 +84,7 @@ export const Command = Type.Union([
   }),
   /** The same secrets, sealed under the current key. */
   command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
-  /** Of all versions of its function; null: none. Only while all members know limits. */
+  /** Of all versions of its function; null: none. */
   command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
   command('profile-put', { profile: Profile }),
   /** `STALE` for the rival of a run that has one, or no place any more. */
@@ -84,7 +99,7 @@ export const Command = Type.Union([
     result: nullable(RunResult),
     error: nullable(sentence()),
     atMs: moment(),
-    /** The second attempt whose success this is; the fence is that one's. Only while all members know races. */
+    /** The second attempt whose success this is; the fence is that one's. */
     rival: Type.Optional(RunId),
   }),
   /**
@@ -97,13 +112,13 @@ export const Command = Type.Union([
     reason: sentence(),
     atMs: moment(),
     excused: Type.Optional(Type.Literal(true)),
-    /** Its node could not start it, and is avoided. Only while all members know that. */
+    /** Its node could not start it, and is avoided. */
     unfit: Type.Optional(Type.Literal(true)),
-    /** Its node died soon after it had started there. Only while all members know that. */
+    /** Its node died soon after it had started there. */
     died: Type.Optional(Type.Literal(true)),
   }),
   command('run-cancel', { runId: RunId, atMs: moment() }),
-  /** What a run had done until it was cancelled; `STALE` once that is known. Only while all members know it. */
+  /** What a run had done until it was cancelled; `STALE` once that is known. */
   command('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
   /** It waited in vain; `STALE` for one that has its place. Runs that can do so are made once all know this. */
   command('run-expire', {
@@ -127,7 +142,7 @@ export const Command = Type.Union([
   /** That due time gets no run. `STALE` when it is settled. */
   command('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
   command('schedule-delete', { id: ScheduleId }),
-  /** `EXISTS` when its name is taken, `STALE` as for a task. Only while all members know webhooks. */
+  /** `EXISTS` when its name is taken, `STALE` as for a task. */
   command('webhook-put', { webhook: Webhook }),
   /** The same secrets, sealed under the current key. */
   command('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),

@@ -1,6 +1,8 @@
 /** What members, and nodes that want to be, ask each other on streams. */
+
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
+import { FeatureLevel } from './features.ts';
 import {
   Addresses,
   Attempt,
@@ -64,11 +66,14 @@ const MAX_CHECKPOINT_BYTES = 1024 ** 2;
  */
 const order = { masterTerm: Type.Optional(Term) };
 
+/** A node that asks for admission, and the highest feature level that it supports (absent at level 1). */
+const applicant = { member: NewMember, featureLevel: Type.Optional(FeatureLevel) };
+
 export const ControlRequest = Type.Union([
   /** To the master: the sender, a member, has another address or name. */
   message('admit', { member: NewMember }),
   /** To the master: commit this new member, which showed its proof to the sender. */
-  message('admit-joiner', { member: NewMember, proof: ShownProof }),
+  message('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */
   message('started', StartedNotice.properties),
   /** To the master: an attempt is over. */
@@ -126,7 +131,7 @@ const cluster = { clusterId: ClusterId, members: listOf(KnownPeer, MAX_MEMBERS) 
 /** What a peer that proved the token asks for. */
 export const JoinRequest = Type.Union([
   /** The dialler wants to become a member of the answerer's cluster. */
-  message('join', { member: NewMember }),
+  message('join', applicant),
   /** The dialler, a master, wants the answerer to leave its own, empty cluster and join the dialler's. */
   message('invite', cluster),
 ]);
@@ -134,7 +139,7 @@ export type JoinRequest = Value<typeof JoinRequest>;
 
 export const JoinResponse = Type.Union([
   message('admitted', cluster),
-  message('accepted', { member: NewMember }),
+  message('accepted', applicant),
   Refused,
 ]);
 export type JoinResponse = Value<typeof JoinResponse>;

@@ -119,6 +119,9 @@ export class MemoryLogStore implements LogStore {
     return this.#enqueue(() => this.disk.clear());
   }
 
+  /** No other build can open a store in memory. */
+  async requireFeatureLevel(): Promise<void> {}
+
   async get(name: string): Promise<Uint8Array | null> {
     this.#assertOpen();
     return this.disk.values.get(name)?.slice() ?? null;

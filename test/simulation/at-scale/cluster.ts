@@ -131,7 +131,6 @@ export class Cluster {
         ingest: async () => fail({ code: 'DISK', message: 'nothing is large here' }),
       },
       replicate: async () => succeed(undefined),
-      isKnownToAll: () => true,
       mayMove: (run, from) => this.scheduler.mayMove(run, from),
     });
     this.#outlook = new Outlook({ self, clock, domains: () => this.scheduler.domains() });

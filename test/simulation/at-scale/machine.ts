@@ -119,8 +119,6 @@ export class Machine {
       : { ways: WAYS, freeWays: this.#freeWays(), cpus: CPU_IDS, minWays: state?.minBits ?? 1 };
     return noticeOf(id, {
       ...{ name: id, startedAtMs: this.#bootedAtMs, atMs: this.nowMs(), cpus: CPUS },
-      keepsReasons: true,
-      ...{ keepsTenants: true, keepsDeaths: true, keepsUnfit: true, keepsSpareWays: true, keepsLimits: true },
       domains: [domainOf({ ...domain, wayBytes: WAY_BYTES })],
       runs: lies ? [] : [...this.#attempts.values()].map(({ dispatch }) => shareOf(dispatch)),
     });

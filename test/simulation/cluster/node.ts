@@ -2,6 +2,7 @@
  * A whole node in memory: consensus, tables, scheduler, dispatcher, reconciler and worker as the daemon wires them
  * (`node/daemon.ts`). Simulated are the clock, the disk, the network and the programs.
  */
+
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
@@ -16,6 +17,7 @@ import { Tables } from '../../../node/state/tables.ts';
 import type { ApplyResult } from '../../../node/state/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { noticeOf } from '../../builders/nouns.ts';
@@ -193,7 +195,7 @@ export class WholeNode implements Listener {
   tell(): void {
     this.#sequence += 1;
     const { runs, domains } = this.#worker.capacity();
-    const start = { startedAtMs: this.#startedAtMs, keepsDeaths: true, keepsRaces: true } as const;
+    const start = { startedAtMs: this.#startedAtMs, featureLevel: SUPPORTED_LEVEL } as const;
     const notice = { ...start, sequence: this.#sequence, runs, domains };
     this.#world.gossip(noticeOf(this.id, notice));
   }

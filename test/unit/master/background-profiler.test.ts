@@ -32,7 +32,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   const hear = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
     sequence += 1;
     const profilers = node === A ? ['cachegrind', 'wallclock'] : ['wallclock'];
-    board.hear(noticeOf(node, { sequence, keepsCurves: true, profilers, ...changes }));
+    board.hear(noticeOf(node, { sequence, profilers, ...changes }));
   };
   for (const id of [A, B]) {
     apply({ type: 'member-put', member: memberOf(id) });

@@ -40,7 +40,7 @@ class Domain {
     const ids = Array.from({ length: this.#cpus }, (_, i) => i);
     const domains = [domainOf({ id: 0, ways: WAYS, freeWays: WAYS, cpus: ids })];
     const lent = new LentWays([...this.running.values()].map(({ holder }) => holder));
-    return new Offers(offersOf([noticeOf('n1', { domains, keepsYields: true })], [lent]));
+    return new Offers(offersOf([noticeOf('n1', { domains })], [lent]));
   }
 
   /** @returns the ways of those that start, by their ids */

@@ -23,7 +23,7 @@ const loud = (byte: number, fence = FENCE): AttemptReport => ({
 });
 
 /** A desk of one run that is placed on WORKER. `replicate` may be made to wait, or to fail. */
-function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = false, isKnownToAll = false) {
+function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = false) {
   const { tables, apply } = tablesWithTask();
   const proposed: string[] = [];
   const ingested: string[] = [];
@@ -45,7 +45,6 @@ function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = fals
     },
     replicate,
     mayMove: () => mayMove,
-    isKnownToAll: () => isKnownToAll,
     clock: new FakeClock(),
     logger: silentLogger,
   });
@@ -87,7 +86,7 @@ test('what would not apply is neither stored nor proposed', async () => {
 });
 
 test('what a run had done until it was cancelled is kept, once, and changes nothing else', async () => {
-  const { desk, tables, apply, proposed } = deskWith(async () => succeed(undefined), true, true);
+  const { desk, tables, apply, proposed } = deskWith(async () => succeed(undefined), true);
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   apply({ type: 'run-cancel', runId, atMs: 3 });
   const cancelled = tables.run(runId);
@@ -214,7 +213,6 @@ test('of an attempt only the node that carries it out may tell', async () => {
     shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
     replicate: async () => succeed(undefined),
     mayMove: () => false,
-    isKnownToAll: () => false,
     clock: new FakeClock(),
     logger: silentLogger,
   });
@@ -235,16 +233,11 @@ test('of an attempt only the node that carries it out may tell', async () => {
   assert.equal(tables.run(runId)?.state, 'succeeded');
 });
 
-test('how many neighbours a run had is kept once all members would', async () => {
-  for (const isKept of [true, false]) {
-    const { desk, tables } = deskWith(async () => succeed(undefined), false, isKept);
-    await desk.report(WORKER, {
-      ...loud(1),
-      result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
-    });
-    assert.deepEqual(
-      [tables.run(runId)?.state, tables.run(runId)?.result?.neighbours],
-      ['succeeded', isKept ? 1.5 : undefined],
-    );
-  }
+test('how many neighbours a run had is kept', async () => {
+  const { desk, tables } = deskWith(async () => succeed(undefined));
+  await desk.report(WORKER, {
+    ...loud(1),
+    result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
+  });
+  assert.deepEqual([tables.run(runId)?.state, tables.run(runId)?.result?.neighbours], ['succeeded', 1.5]);
 });

@@ -37,8 +37,6 @@ function setUp() {
         self: 'node-a',
         tables,
         scheduler: { domains: () => [] },
-        lendsSpare: () => false,
-        letsYield: () => false,
         predictor: new CurveFitPredictor(),
         clock: new FakeClock(),
         logger: silentLogger,

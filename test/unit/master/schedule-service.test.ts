@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import type { ScheduleRequest } from '../../../node/master/requests.ts';
 import { ScheduleService } from '../../../node/master/schedule-service.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
-import { memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { TASK, tablesWithTask } from '../state/fixtures.ts';
 
@@ -20,7 +19,6 @@ const REQUEST: ScheduleRequest = {
 
 function setUp() {
   const { tables, apply } = tablesWithTask();
-  const unaware = new Set<string>();
   const clock = new FakeClock();
   let ids = 0;
   const service = new ScheduleService({
@@ -28,20 +26,12 @@ function setUp() {
     clock,
     random: { next: () => 0, id: () => `s${++ids}` },
     timekeeper: { troubleOf: () => null },
-    board: {
-      get abilities() {
-        return {};
-      },
-      get: (node) => {
-        const notice = noticeOf(node, unaware.has(node) ? {} : { keepsSchedules: true });
-        return { notice, heardAtMs: 0, aheadMs: null };
-      },
-    },
+    board: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   const create = (changes: Partial<ScheduleRequest> = {}) =>
     service.create({ ...REQUEST, ...changes }, 'root');
-  return { tables, apply, clock, service, create, unaware };
+  return { tables, apply, clock, service, create };
 }
 function granted<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
@@ -88,17 +78,6 @@ test('what could never run is refused at the door, and says what to do', async (
     assert.match(refused?.message ?? '', message);
   }
   assert.deepEqual(tables.schedules.all(), []);
-});
-
-test('none is made while a member would not keep it; those that there are can be paused and deleted', async () => {
-  const { create, apply, service, unaware } = setUp();
-  apply({ type: 'member-put', member: memberOf(peerId('old')) });
-  granted(await create());
-  unaware.add(peerId('old'));
-  const refused = refusal(await create({ name: 'other' }));
-  assert.deepEqual([refused?.code, /update or start it/.test(refused?.message ?? '')], ['CONFLICT', true]);
-  granted(await service.pause('nightly', true));
-  granted(await service.delete('nightly'));
 });
 
 test('there are so many at most, and what is unknown is not found', async () => {

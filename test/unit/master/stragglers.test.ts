@@ -31,7 +31,7 @@ async function setUp(
   const hear = (changes = {}): void => {
     sequence += 1;
     const domains = [domainOf({ ways: 4, freeWays: 4 })];
-    for (const node of nodes) board.hear(noticeOf(node, { sequence, domains, keepsRaces: true, ...changes }));
+    for (const node of nodes) board.hear(noticeOf(node, { sequence, domains, ...changes }));
   };
   for (const node of nodes) apply({ type: 'member-put', member: memberOf(node) });
   hear();
@@ -138,18 +138,6 @@ describe('a second attempt', () => {
       assert.equal(tables.run('r')?.rival, undefined);
       assert.equal(scheduler.domains().find(({ node }) => node === A)?.freeWays, free);
     });
-
-  test('is not made while a member would forget it', async () => {
-    const { tables, scheduler, clock, hear } = await setUp();
-    for (let at = 0; at < 40; at += 1) {
-      clock.advance(1_000);
-      hear({ keepsRaces: undefined });
-      await settled();
-    }
-    assert.equal(tables.run('r')?.rival, undefined);
-    const refused = await scheduler.admit(spec('late', { race: true }));
-    assert.ok(!refused.ok && refused.error.code === 'CONFLICT');
-  });
 });
 
 test('what is usual is what runs of that size took lately, else of the next larger one that is known', () => {

@@ -8,7 +8,6 @@ import { Reconciler } from '../../../node/master/reconciler.ts';
 import { Scheduler } from '../../../node/master/scheduler.ts';
 import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
-import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
@@ -55,16 +54,10 @@ class World {
   /** Where each run was started, in this order. */
   readonly starts: string[] = [];
   readonly #board: CapacityBoard;
-  readonly #marks: Partial<CapacityNotice>;
   #notices = 0;
 
-  constructor(
-    names: readonly string[],
-    voters: readonly string[],
-    marks: Partial<CapacityNotice> = { keepsDeaths: true },
-  ) {
+  constructor(names: readonly string[], voters: readonly string[]) {
     const { clock } = this;
-    this.#marks = marks;
     this.machines = names.map((name) => new Machine(name));
     const { tables, apply } = tablesWithTask();
     this.tables = tables;
@@ -149,9 +142,7 @@ class World {
       const domain = domainOf({ cpus: Array.from({ length: WAYS }, (_, cpu) => cpu), ways: WAYS });
       const sequence = ++this.#notices;
       if (isUp)
-        this.#board.hear(
-          noticeOf(id, { ...this.#marks, missingInterpreters, takesRuns, sequence, domains: [domain] }),
-        );
+        this.#board.hear(noticeOf(id, { missingInterpreters, takesRuns, sequence, domains: [domain] }));
     }
   }
 
@@ -266,14 +257,6 @@ test('while the majority hangs on each voter it waits for five seconds, or until
     await world.pass(5);
     assert.deepEqual(world.starts, [`poison@${peerId(first)}`, `poison@${peerId(other)}`]);
   }
-});
-
-test('nothing is kept of a death before all members know it', async () => {
-  const world = new World(['a', 'b', 'c'], [], {});
-  world.poison.add('poison');
-  await world.submit('poison');
-  await world.pass(14);
-  assert.deepEqual([world.run('poison').attempts, world.run('poison').deaths], [2, undefined]);
 });
 
 test('it waits for the voters also where there is a node without a vote that could not start it', async () => {

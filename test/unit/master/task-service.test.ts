@@ -6,7 +6,6 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { UploadFields } from '../../../node/master/requests.ts';
 import { TaskService } from '../../../node/master/task-service.ts';
-import type { CapacityBoard } from '../../../node/membership/capacity-board.ts';
 import { keyIdOf, type Owner, seal } from '../../../node/secrets/sealing.ts';
 import { Tables } from '../../../node/state/tables.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -15,7 +14,7 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../builders/archives.ts';
-import { memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/nouns.ts';
 import { aProfile } from '../rest/fake-backend.ts';
 import { tablesWithTask } from '../state/fixtures.ts';
 
@@ -177,19 +176,12 @@ test('what is started of an archive says how, and what is none is refused', asyn
   }
 });
 
-test('the limit of a function is set with a version, kept by those that follow, and refused while a member would forget it', async () => {
+test('the limit of a function is set with a version and kept by those that follow', async () => {
   const { tables, apply } = tablesWithTask();
-  const board = new Map<string, ReturnType<CapacityBoard['get']>>();
   apply({ type: 'member-put', member: memberOf(NODE) });
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
     tables,
-    board: {
-      get: (node: string) => board.get(node),
-      get abilities() {
-        return {};
-      },
-    },
     shelf: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);
@@ -217,25 +209,12 @@ test('the limit of a function is set with a version, kept by those that follow, 
     return answer.ok ? [answer.value.id, answer.value.maxRunning] : answer.error.code;
   };
   const limits = () => tables.tasks().map(({ maxRunning }) => maxRunning);
-  assert.equal(await upload('a', 3), 'CONFLICT');
-  assert.equal((await service.limit('task-1', 3)).ok, false);
-  board.set(NODE, {
-    notice: noticeOf(NODE, { keepsLimits: true }),
-    heardAtMs: 1,
-    aheadMs: null,
-  });
   assert.deepEqual(await upload('b', 3), ['task-2', 3]);
   assert.deepEqual(await upload('b', 2), ['task-2', 2], 'no other version for it');
   assert.deepEqual(await upload('c'), ['task-3', 2]);
   assert.deepEqual(limits(), [2, 2, 2]);
   assert.ok((await service.limit('task-1', null)).ok);
   assert.deepEqual(limits(), [undefined, undefined, undefined]);
-  assert.equal(await upload('c', undefined, { cpus: 2 }), 'CONFLICT', 'not all members would keep it');
-  board.set(NODE, {
-    notice: noticeOf(NODE, { keepsLimits: true, keepsNeeds: true }),
-    heardAtMs: 1,
-    aheadMs: null,
-  });
   assert.deepEqual(await upload('c', undefined, { cpus: 2 }), ['task-4', undefined]);
   assert.deepEqual(await upload('c', undefined, { cpus: 2 }), ['task-4', undefined]);
   assert.deepEqual(await upload('c'), ['task-5', undefined], 'its runs need less');

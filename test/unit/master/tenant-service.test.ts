@@ -3,24 +3,17 @@ import { test } from 'node:test';
 import { TenantService } from '../../../node/master/tenant-service.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { TASK, tablesWithTask } from '../state/fixtures.ts';
 
 const NODE = peerId('n');
 
-function setUp(keepsTenants = true) {
+function setUp() {
   const { tables, apply } = tablesWithTask();
   apply({ type: 'member-put', member: memberOf(NODE) });
-  const notice = noticeOf(NODE, keepsTenants ? { keepsTenants } : {});
   const service = new TenantService({
     tables,
-    board: {
-      get abilities() {
-        return {};
-      },
-      get: () => ({ notice, heardAtMs: 0, aheadMs: null }),
-    },
     scheduler: { has: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
     propose: async (command) => succeed(apply(command)),
     clock: new FakeClock(),
@@ -44,11 +37,9 @@ test('tenants are listed with what they have, the default one also where nobody 
   );
 });
 
-test('a part needs its whole, and all members have to know tenants', async () => {
+test('a part needs its whole', async () => {
   const orphan = await setUp().service.put('acme.web', LIKE);
   assert.ok(!orphan.ok && /acme.web is a part of acme, which is no tenant/.test(orphan.error.message));
-  const older = await setUp(false).service.put('acme', LIKE);
-  assert.ok(!older.ok && older.error.code === 'CONFLICT' && /update them first/.test(older.error.message));
 });
 
 test('a change keeps when it was made; one that is in use is not deleted', async () => {

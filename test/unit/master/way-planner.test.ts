@@ -56,13 +56,11 @@ function setUp(predictor: Predictor = new FakePredictor()) {
   const { tables, apply } = tablesWithTask();
   const warnings: object[] = [];
   const admitted: RunSpec[] = [];
-  const state = { domains: [DOMAIN] as readonly DomainOffer[], free: 200, lendsSpare: true, letsYield: true };
+  const state = { domains: [DOMAIN] as readonly DomainOffer[], free: 200 };
   const planner = new WayPlanner({
     self: 'node-a',
     tables,
     predictor,
-    lendsSpare: () => state.lendsSpare,
-    letsYield: () => state.letsYield,
     scheduler: { domains: () => state.domains.map((domain) => ({ ...domain, freeWays: state.free })) },
     clock: new FakeClock(),
     logger: { ...silentLogger, warn: (fields) => warnings.push(fields) },
@@ -256,14 +254,12 @@ test('a node is told what more cache would bring a run only where that is known,
     ...{ needed: 4, ways: 4, expectedSlowdown: 1.6, atMost: 1.6, maxSlowdown: 2 },
     ...{ model: 'test', modelVersion: null },
   };
-  const told = (profiler: Profile['profiler'], ways: number, more: Partial<RunSpec> = {}, lends = true) => {
-    const { apply, planner, state } = setUp(predictor);
-    state.lendsSpare = lends;
+  const told = (profiler: Profile['profiler'], ways: number, more: Partial<RunSpec> = {}) => {
+    const { apply, planner } = setUp(predictor);
     apply({ type: 'profile-put', profile: { ...PROFILE, profiler } });
     return planner.slowdowns(spec('r', { choice, sensitive: true, ...more }), ways, DOMAIN);
   };
   assert.deepEqual(told('cachegrind', 4), slowdown);
-  assert.equal(told('cachegrind', 4, {}, false), null, 'some nodes are older');
   assert.equal(told('cachegrind', 9), null, 'it has all that helps');
   assert.equal(told('wallclock', 4), null, 'it was only timed');
   assert.equal(told('cachegrind', 4, { sensitive: false }), null, 'it shares the pool');
@@ -274,9 +270,8 @@ test('a run yields its ways where no slowdown was promised to it, and its curve 
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
-  const yields = async (maxSlowdown: number | null, profiler: Profile['profiler'], letsYield = true) => {
-    const { apply, service, admitted, state, request } = setUp(predictor);
-    state.letsYield = letsYield;
+  const yields = async (maxSlowdown: number | null, profiler: Profile['profiler']) => {
+    const { apply, service, admitted, request } = setUp(predictor);
     apply({ type: 'profile-put', profile: { ...PROFILE, profiler } });
     await service.run({ ...request, maxSlowdown });
     return admitted[0]?.yields;
@@ -284,18 +279,16 @@ test('a run yields its ways where no slowdown was promised to it, and its curve 
   assert.equal(await yields(null, 'cachegrind'), true);
   assert.equal(await yields(1.05, 'cachegrind'), undefined, 'it was promised');
   assert.equal(await yields(null, 'wallclock'), undefined, 'nobody knows what cache does for it');
-  assert.equal(await yields(null, 'cachegrind', false), undefined, 'some nodes are older');
 });
 
 test('a run that is long enough for spare ways is given what it needs, however many are free', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
-  const ways = (fullCacheSeconds: number, lendsSpare = true): number => {
+  const ways = (fullCacheSeconds: number): number => {
     predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds };
-    const { apply, planner, state } = setUp(predictor);
-    state.lendsSpare = lendsSpare;
+    const { apply, planner } = setUp(predictor);
     apply({ type: 'profile-put', profile: PROFILE });
     return planner.plan(TASK, { ...question, maxSlowdown: 1.8 }).ways;
   };
-  assert.deepEqual([ways(10), ways(0.1), ways(10, false)], [5, 16, 16]);
+  assert.deepEqual([ways(10), ways(0.1)], [5, 16]);
 });

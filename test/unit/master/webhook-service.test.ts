@@ -4,7 +4,6 @@ import type { WebhookRequest } from '../../../node/master/requests.ts';
 import { WebhookService } from '../../../node/master/webhook-service.ts';
 import { keyIdOf, open, seal } from '../../../node/secrets/sealing.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
-import { memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { TASK, tablesWithTask } from '../state/fixtures.ts';
 
@@ -14,7 +13,6 @@ const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));
 function setUp() {
   const { tables, apply } = tablesWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
-  const notice = { isAware: true };
   let ids = 0;
   const service = new WebhookService({
     tables,
@@ -22,16 +20,7 @@ function setUp() {
     random: { next: () => 0, id: () => `w${++ids}` },
     courier: { troubleOf: () => null },
     vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
-    board: {
-      get abilities() {
-        return {};
-      },
-      get: (node) => ({
-        notice: noticeOf(node, notice.isAware ? { keepsWebhooks: true } : {}),
-        heardAtMs: 0,
-        aheadMs: null,
-      }),
-    },
+    board: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   const create = (changes: Partial<WebhookRequest> = {}) =>
@@ -39,7 +28,7 @@ function setUp() {
       { name: 'ci', url: 'https://x.y', functionName: null, secret: SECRET, ...changes },
       'root',
     );
-  return { tables, apply, service, create, notice };
+  return { tables, apply, service, create };
 }
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
 
@@ -54,16 +43,12 @@ test('its secret is kept sealed, for this webhook only', async () => {
 });
 
 test('what can not be is refused, and says what to do', async () => {
-  const { create, service, apply, notice } = setUp();
+  const { create, service } = setUp();
   assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
   assert.equal(codeOf(await create({ functionName: TASK.name })), null);
   assert.equal(codeOf(await create()), 'CONFLICT', 'the name is taken');
   assert.equal(codeOf(await service.delete('none')), 'NOT_FOUND');
   assert.equal(codeOf(await service.delete('ci')), null);
-  apply({ type: 'member-put', member: memberOf(peerId('old')) });
-  notice.isAware = false;
-  assert.equal(codeOf(await create()), 'CONFLICT', 'a member would not keep it');
-  notice.isAware = true;
   for (let made = 0; made < 100; made++) assert.equal(codeOf(await create({ name: `n${made}` })), null);
   assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
 });

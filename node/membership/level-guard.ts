@@ -1,0 +1,59 @@
+/**
+ * Keeps builds below the cluster's feature level away from its state, parts of which they would silently drop.
+ *
+ * Each node records the level in its log store, which an older build then refuses to open. A member that was rolled
+ * back before it applied the raise has no such record, so the others isolate it once they receive its gossip.
+ */
+import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
+import {
+  advertisedLevel,
+  BASE_LEVEL,
+  SUPPORTED_LEVEL,
+  upgradeAdvice,
+} from '../../protocols/schema/features.ts';
+import type { LogStore } from '../consensus/log-store.ts';
+import type { NodeId } from '../consensus/types.ts';
+import { StartError } from '../daemon-checks.ts';
+import type { Tables } from '../state/tables.ts';
+import type { CapacityBoard } from './capacity-board.ts';
+
+export interface LevelGuardDependencies {
+  readonly tables: Pick<Tables, 'featureLevel' | 'onApplied' | 'onReplaced'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly store: Pick<LogStore, 'requireFeatureLevel'>;
+  readonly onFatal: (error: Error) => void;
+}
+
+export class LevelGuard {
+  readonly #deps: LevelGuardDependencies;
+
+  /** The guard must exist before the log is replayed. */
+  constructor(dependencies: LevelGuardDependencies) {
+    this.#deps = dependencies;
+    dependencies.tables.onApplied((command, { ok }) => {
+      if (ok && command.type === 'feature-level') this.#record();
+    });
+    dependencies.tables.onReplaced(() => this.#record());
+  }
+
+  /** No Raft messages are exchanged with an outdated peer, so it can neither lead nor receive entries. */
+  isOutdated(peer: NodeId): boolean {
+    const notice = this.#deps.board.get(peer)?.notice;
+    return notice !== undefined && advertisedLevel(notice) < this.#deps.tables.featureLevel;
+  }
+
+  /** Marks the notice of an outdated member so that it gets no runs and its status gives the reason. */
+  screen(notice: CapacityNotice): CapacityNotice {
+    const { featureLevel } = this.#deps.tables;
+    const level = advertisedLevel(notice);
+    if (level >= featureLevel) return notice;
+    return { ...notice, takesRuns: false, troubles: [upgradeAdvice(level, featureLevel)] };
+  }
+
+  #record(): void {
+    const { tables, store, onFatal } = this.#deps;
+    const level = tables.featureLevel;
+    if (level > BASE_LEVEL) store.requireFeatureLevel(level).catch(onFatal);
+    if (level > SUPPORTED_LEVEL) onFatal(new StartError('MEMBERSHIP', upgradeAdvice(SUPPORTED_LEVEL, level)));
+  }
+}

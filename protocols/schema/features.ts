@@ -1,0 +1,50 @@
+/**
+ * Feature levels. A node ignores commands and fields that it does not know, so a feature may reach the log only once
+ * every member supports it. The cluster's level is committed in the log and never decreases.
+ */
+import { whole } from './fields.ts';
+
+/** The level of release 6155459, which advertises none. Earlier releases use another wire format and cannot connect. */
+export const BASE_LEVEL = 1;
+/** The highest level that this build supports. */
+export const SUPPORTED_LEVEL = 2;
+
+export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
+
+/** Each title is a plural noun phrase for error messages. */
+export const FEATURES = {
+  tenantNames: { level: 2, title: 'per-tenant names' },
+  functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
+} as const;
+export type Feature = keyof typeof FEATURES;
+
+export const supports = (level: number, feature: Feature): boolean => level >= FEATURES[feature].level;
+
+/** Returns the level that a message advertises for its node. */
+export const advertisedLevel = (message: { readonly featureLevel?: number }): number =>
+  message.featureLevel ?? BASE_LEVEL;
+
+export const upgradeAdvice = (nodeLevel: number, clusterLevel: number): string =>
+  `the node supports feature level ${nodeLevel}, but the cluster is at level ${clusterLevel}; upgrade fsched on the node`;
+
+/** A master of release 6155459 disables a feature unless every member gossips its flag. Never add to this list. */
+export const LEGACY_FLAGS = Object.freeze({
+  keepsBandwidth: true,
+  keepsCurves: true,
+  keepsFootprints: true,
+  keepsUnfit: true,
+  keepsDeaths: true,
+  keepsLimits: true,
+  keepsTenants: true,
+  keepsCancelled: true,
+  keepsSpareWays: true,
+  keepsNeeds: true,
+  keepsYields: true,
+  keepsRaces: true,
+  keepsFanIn: true,
+  keepsPreferences: true,
+  keepsReasons: true,
+  keepsTraces: true,
+  keepsSchedules: true,
+  keepsWebhooks: true,
+} as const);
