@@ -73,7 +73,20 @@ describe('an archive', () => {
     }
   });
 
-  test('puts nothing outside, makes no link and no device, and has each name once', async () => {
+  test('keeps mtimes and inside links, and can be started through a link', async () => {
+    const mtime = new Date('2020-02-02T02:02:02Z');
+    const tar = await packTar([
+      file('src/main.py', '', { type: 'symlink', linkname: '../hard' }),
+      file('real', '#!/bin/sh', { mtime }),
+      file('hard', '', { type: 'link', linkname: 'real' }),
+    ]);
+    const given = await order(tar, 'a.tar');
+    assert.deepEqual(await unpack(given), { ok: true, value: { bytes: 9, head: Buffer.from('#!/bin/sh') } });
+    const started = await stat(join(given.directory, 'src/main.py'));
+    assert.deepEqual([started.mtime, started.nlink, started.mode & 0o777], [mtime, 2, 0o700]);
+  });
+
+  test('puts nothing outside, makes no device, and has each name once', async () => {
     const outside = join(folder, 'outside');
     const main = file('src/main.py', 'x');
     for (const [members, reason] of [
@@ -83,13 +96,10 @@ describe('an archive', () => {
       [[file('a\\b', 'x')], /no path below/],
       [[file('a\nb', 'x')], /no path below/],
       [[file(`${'a/'.repeat(40)}b`, 'x')], /no path below/],
-      [
-        [file('a', '', { type: 'symlink', linkname: folder }), file('a/outside', 'x')],
-        /is a link or a device/,
-      ],
-      [[main, file('b', '', { type: 'link', linkname: 'src/main.py' })], /is a link or a device/],
-      [[file('a', '', { type: 'character-device' })], /is a link or a device/],
-      [[file('a', '', { type: 'fifo' })], /is a link or a device/],
+      [[file('a', '', { type: 'symlink', linkname: folder }), file('a/outside', 'x')], /below the link "a"/],
+      [[main, file('b', '', { type: 'link', linkname: '../outside' })], /hard link "b"/],
+      [[file('a', '', { type: 'character-device' })], /is a device/],
+      [[file('a', '', { type: 'fifo' })], /is a device/],
       [[main, main], /twice/],
       [[file('a', 'x'), file('a/b', 'x')], /twice/],
       [[file('src', 'x')], /there is no file src\/main.py/],
@@ -97,7 +107,7 @@ describe('an archive', () => {
     ] as const)
       assert.match(await refused(await packTar(members)), reason);
     assert.match(await refused(storedZip({ '../outside': 'x' }), 'a.zip'), /invalid relative path/);
-    assert.match(await refused(storedZip({ a: '/etc' }, 0o120777), 'a.zip'), /is a link or a device/);
+    assert.match(await refused(storedZip({ a: '/etc' }, 0o120777), 'a.zip'), /leads outside/);
     await assert.rejects(stat(outside));
   });
 

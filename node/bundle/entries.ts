@@ -1,0 +1,130 @@
+/**
+ * Turns an untrusted archive into entries that are safe to create, in order, in an empty directory. Each path occurs
+ * once and after its parent, and no parent is a link. Symbolic links come last, so nothing is written through one.
+ * Limits apply to the bytes that come out, whatever the headers claim.
+ */
+import { dirname } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import {
+  ArchiveError,
+  type ArchiveFormat,
+  type ArchiveLimits,
+  MAX_PATH_LENGTH,
+  type Member,
+  quoted,
+  tooLarge,
+} from './member.ts';
+import { pathProblem, resolveLinks } from './paths.ts';
+import { readTar } from './read-tar.ts';
+import { readZip } from './read-zip.ts';
+
+export interface FileEntry extends Pick<Member, 'isExecutable' | 'mtime' | 'content'> {
+  readonly kind: 'file';
+  readonly path: string;
+}
+
+/** The target of a hard link is the path of an earlier entry. */
+export type ArchiveEntry =
+  | FileEntry
+  | { readonly kind: 'directory'; readonly path: string }
+  | { readonly kind: 'symlink' | 'hardlink'; readonly path: string; readonly target: string };
+
+/** Yields the entries. Pass what it throws to `archiveFaultOf`. */
+export async function* readEntries(
+  path: string,
+  format: ArchiveFormat,
+  limits: ArchiveLimits,
+): AsyncGenerator<ArchiveEntry> {
+  const tree = new Tree(limits);
+  for await (const member of format === 'zip' ? readZip(path) : readTar(path, limits))
+    yield* tree.add(member);
+  for (const [link, target] of tree.links) {
+    const resolved = resolveLinks(link, tree.links);
+    if (!resolved.ok) throw new ArchiveError(resolved.error);
+    yield { kind: 'symlink', path: link, target };
+    // A consumer that only validates does no I/O, and would hold the event loop for all links.
+    await setImmediate();
+  }
+}
+
+/** `tar -c .` writes ./ before each name. */
+const normalized = (name: string): string => name.replace(/^(?:\.\/+)+/, '').replace(/(?<!\/)\/+$/, '');
+
+class Tree {
+  readonly links = new Map<string, string>();
+  readonly #kinds = new Map<string, Member['kind']>();
+  readonly #limits: ArchiveLimits;
+  #bytes = 0;
+  #members = 0;
+
+  constructor(limits: ArchiveLimits) {
+    this.#limits = limits;
+  }
+
+  *add(member: Member): Generator<ArchiveEntry> {
+    // Directories may be repeated, but not without end.
+    if (++this.#members > 2 * this.#limits.maxMembers) throw this.#tooMany();
+    const { kind } = member;
+    const path = normalized(member.name);
+    if (kind === 'directory' && (path === '' || path === '.')) return;
+    const fault = (problem: string) => new ArchiveError(`${quoted(member.name)} in the archive ${problem}`);
+    if (kind === 'special') throw fault('is a device, pipe or socket: leave it out');
+    const problem = pathProblem(path, this.#limits.maxDepth);
+    if (problem !== null) throw fault(`is no path below its directory: ${problem}`);
+    if (member.target.length > MAX_PATH_LENGTH)
+      throw fault(`has a link target of more than ${MAX_PATH_LENGTH} characters`);
+    yield* this.#directories(kind === 'directory' ? path : dirname(path));
+    if (kind === 'file') {
+      this.#claim(path, kind);
+      const mtime = member.mtime.getTime() >= 0 ? member.mtime : new Date(0);
+      yield { kind, path, isExecutable: member.isExecutable, mtime, content: this.#counted(member.content) };
+    } else if (kind !== 'directory') yield* this.#link(path, member);
+  }
+
+  *#link(path: string, member: Member): Generator<ArchiveEntry> {
+    const target = normalized(member.target);
+    // A hard link to a symbolic link is another symbolic link, which resolves from its own directory.
+    const symbolic = member.kind === 'symlink' ? member.target : this.links.get(target);
+    if (symbolic !== undefined) {
+      this.#claim(path, 'symlink');
+      this.links.set(path, symbolic);
+      return;
+    }
+    if (this.#kinds.get(target) !== 'file')
+      throw new ArchiveError(
+        `the hard link ${quoted(path)} -> ${quoted(member.target)} does not name an earlier file of the archive: pack it with tar --hard-dereference`,
+      );
+    this.#claim(path, 'file');
+    yield { kind: 'hardlink', path, target };
+  }
+
+  /** An archive may omit parent directories. */
+  *#directories(path: string): Generator<ArchiveEntry> {
+    if (path === '.' || this.#kinds.get(path) === 'directory') return;
+    if (this.links.has(path))
+      throw new ArchiveError(
+        `the archive has members below the link ${quoted(path)}: pack them by their real paths`,
+      );
+    yield* this.#directories(dirname(path));
+    this.#claim(path, 'directory');
+    yield { kind: 'directory', path };
+  }
+
+  #claim(path: string, kind: Member['kind']): void {
+    if (this.#kinds.has(path)) throw new ArchiveError(`${quoted(path)} is in the archive twice`);
+    if (this.#kinds.size === this.#limits.maxMembers) throw this.#tooMany();
+    this.#kinds.set(path, kind);
+  }
+
+  #tooMany(): ArchiveError {
+    return new ArchiveError(`the archive has more than ${this.#limits.maxMembers} files and directories`);
+  }
+
+  async *#counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of content) {
+      this.#bytes += chunk.length;
+      if (this.#bytes > this.#limits.maxBytes) throw tooLarge(this.#limits);
+      yield chunk;
+    }
+  }
+}

@@ -1,0 +1,95 @@
+/** Writes a bundle to disk, readable by every user. The calls block, so the daemon makes them in a worker thread. */
+import {
+  chmodSync,
+  closeSync,
+  createReadStream,
+  fchmodSync,
+  futimesSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
+import { type ArchiveEntry, type FileEntry, readEntries } from './entries.ts';
+import { ArchiveError, BUNDLE_LIMITS, formatOf, quoted } from './member.ts';
+import { pathProblem } from './paths.ts';
+
+export interface ExtractRequest {
+  readonly blobPath: string;
+  readonly fileName: string;
+  /** Must not exist. */
+  readonly directory: string;
+}
+
+/** Disk usage is estimated in blocks of this size, so that many small files count too. */
+const BLOCK_BYTES = 4096;
+const APPLE_DOUBLE = '\x00\x05\x16\x07';
+
+/** Calls `onUsage` with each increase in disk usage. Pass what it throws to `archiveFaultOf`. */
+export async function extract(request: ExtractRequest, onUsage: (bytes: number) => void): Promise<void> {
+  const { directory } = request;
+  const macMetadata = ['__MACOSX'];
+  makeDirectory(directory);
+  onUsage(BLOCK_BYTES);
+  for await (const entry of entriesOf(request)) {
+    if (entry.path.includes('\ufffd'))
+      throw new ArchiveError(`the name ${quoted(entry.path)} in the archive is not UTF-8: rename it`);
+    const path = join(directory, entry.path);
+    if (entry.kind === 'file') {
+      const magic = await writeEntry(path, entry, onUsage);
+      if (magic === APPLE_DOUBLE && basename(path).startsWith('._')) macMetadata.push(entry.path);
+      continue;
+    }
+    onUsage(BLOCK_BYTES);
+    if (entry.kind === 'directory') makeDirectory(path);
+    else if (entry.kind === 'hardlink') linkSync(join(directory, entry.target), path);
+    else if (entry.path.split('/')[0] !== '__MACOSX') symlinkSync(entry.target, path);
+    // Other links were validated with this one in place, so it cannot be removed.
+    else throw new ArchiveError(`the link ${quoted(entry.path)} is in a metadata directory: leave it out`);
+  }
+  for (const path of macMetadata) rmSync(join(directory, path), { recursive: true, force: true });
+}
+
+async function* entriesOf({ blobPath, fileName }: ExtractRequest): AsyncGenerator<ArchiveEntry> {
+  const format = formatOf(fileName);
+  if (format !== null) return yield* readEntries(blobPath, format, BUNDLE_LIMITS);
+  const problem = pathProblem(fileName, 1);
+  if (problem !== null) throw new ArchiveError(`${quoted(fileName)} is not a valid file name: ${problem}`);
+  yield {
+    kind: 'file',
+    path: fileName,
+    isExecutable: false,
+    mtime: new Date(),
+    content: createReadStream(blobPath),
+  };
+}
+
+function makeDirectory(path: string): void {
+  mkdirSync(path, 0o700);
+  chmodSync(path, 0o755);
+}
+
+/** Returns the first four bytes of the file. */
+async function writeEntry(path: string, entry: FileEntry, onUsage: (bytes: number) => void): Promise<string> {
+  const file = openSync(path, 'wx', 0o600);
+  try {
+    let magic = '';
+    let size = 0;
+    for await (const chunk of entry.content) {
+      magic += String.fromCharCode(...chunk.subarray(0, 4 - magic.length));
+      size += chunk.length;
+      onUsage(chunk.length);
+      writeFileSync(file, chunk);
+    }
+    onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
+    // Single files and archives from Windows have no mode.
+    fchmodSync(file, entry.isExecutable || magic === '\x7fELF' || magic.startsWith('#!') ? 0o755 : 0o644);
+    futimesSync(file, entry.mtime, entry.mtime);
+    return magic;
+  } finally {
+    closeSync(file);
+  }
+}

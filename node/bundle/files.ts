@@ -1,0 +1,42 @@
+/** Read access to an unpacked bundle. */
+import { open, readdir, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BundleFiles } from './types.ts';
+
+const NOT_FOUND: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE'];
+
+/** `paths` is sorted and includes links to files. `read` also follows links to directories, but never to the outside. */
+export async function openBundleFiles(directory: string): Promise<BundleFiles> {
+  const root = await realpath(directory);
+  const paths: string[] = [];
+  const pending = [''];
+  for (const parent of pending) {
+    for (const entry of await readdir(join(root, parent), { withFileTypes: true })) {
+      const path = parent + entry.name;
+      if (entry.isDirectory()) pending.push(`${path}/`);
+      else if (entry.isFile() || (await locate(root, path)) !== null) paths.push(path);
+    }
+  }
+  return {
+    paths: paths.sort(),
+    async read(path, maxBytes) {
+      const found = await locate(root, path);
+      if (found === null) return null;
+      await using file = await open(found.path);
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.min(found.size, maxBytes)));
+      return buffer.subarray(0, bytesRead);
+    },
+  };
+}
+
+async function locate(root: string, relativePath: string): Promise<{ path: string; size: number } | null> {
+  try {
+    const path = await realpath(join(root, relativePath));
+    if (!path.startsWith(`${root}/`)) return null;
+    const stats = await stat(path);
+    return stats.isFile() ? { path, size: stats.size } : null;
+  } catch (error) {
+    if (NOT_FOUND.includes((error as NodeJS.ErrnoException).code)) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Streams a directory into a gzipped tar archive that a node will accept. Equal files give equal bytes. File system
+ * calls block, so this is for the CLI and the build program, not for the daemon.
+ */
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+} from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
+import { createTarPacker, type TarHeader } from 'modern-tar';
+import { ArchiveError, BUNDLE_LIMITS, quoted, tooLarge } from './member.ts';
+import { pathProblem, resolveLinks } from './paths.ts';
+
+/** Counts regular files and their uncompressed size. */
+export interface PackProgress {
+  readonly files: number;
+  readonly bytes: number;
+}
+
+export interface TarOptions {
+  readonly gzipLevel: number;
+  /** Is asked about a directory before its content. */
+  readonly excludes?: (path: string, isDirectory: boolean) => boolean;
+  readonly onProgress?: ((done: PackProgress, total: PackProgress) => void) | undefined;
+}
+
+const CHUNK_BYTES = 256 * 1024;
+/** For directories and links. The mtime of a directory changes whenever an excluded file is created in it. */
+const FIXED_MTIME = new Date('2000-01-01T00:00:00Z');
+
+/** @throws ArchiveError if the directory cannot be a bundle */
+export async function writeTar(
+  directory: string,
+  targetFile: string,
+  options: TarOptions,
+): Promise<PackProgress> {
+  const root = realpathSync(directory);
+  const headers: TarHeader[] = [];
+  const total = { files: 0, bytes: 0 };
+  for (const header of walk(root, '', options)) {
+    if (headers.push(header) > BUNDLE_LIMITS.maxMembers)
+      throw new ArchiveError(`there are more than ${BUNDLE_LIMITS.maxMembers} files and directories`);
+    if (header.type === 'file') total.files++;
+    total.bytes += header.size;
+  }
+  if (total.bytes > BUNDLE_LIMITS.maxBytes) throw tooLarge(BUNDLE_LIMITS);
+  checkLinks(root, headers);
+
+  const { readable, controller } = createTarPacker();
+  const feed = async (): Promise<void> => {
+    let [files, bytes] = [0, 0];
+    for (const header of headers) {
+      const writer = controller.add(header).getWriter();
+      if (header.type === 'file') {
+        files++;
+        const path = join(root, header.name);
+        const chunks =
+          header.size > CHUNK_BYTES
+            ? createReadStream(path, { highWaterMark: CHUNK_BYTES })
+            : [readFileSync(path)];
+        for await (const chunk of chunks) {
+          await writer.write(chunk);
+          bytes += chunk.length;
+          options.onProgress?.({ files, bytes }, total);
+        }
+      }
+      await writer.close();
+    }
+    controller.finalize();
+  };
+  const gzip = createGzip({ level: options.gzipLevel, chunkSize: CHUNK_BYTES });
+  await Promise.all([
+    pipeline(batched(readable), gzip, createWriteStream(targetFile)),
+    feed().catch((error) => controller.error(error)),
+  ]);
+  return total;
+}
+
+function* walk(root: string, parent: string, options: TarOptions): Generator<TarHeader> {
+  const entries = readdirSync(join(root, parent), { withFileTypes: true });
+  for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const name = parent + entry.name;
+    if (options.excludes?.(name, entry.isDirectory())) continue;
+    const problem = name.includes('\ufffd')
+      ? 'a name must be UTF-8'
+      : pathProblem(name, BUNDLE_LIMITS.maxDepth);
+    if (problem !== null) throw new ArchiveError(`${quoted(name)} must be renamed or left out: ${problem}`);
+    const path = join(root, name);
+    if (entry.isDirectory()) {
+      yield { name, type: 'directory', size: 0, mtime: FIXED_MTIME };
+      yield* walk(root, `${name}/`, options);
+    } else if (entry.isSymbolicLink()) {
+      const target = readlinkSync(path);
+      const linkname = `${target}/`.startsWith(`${root}/`) ? relative(dirname(path), target) || '.' : target;
+      yield { name, type: 'symlink', size: 0, mtime: FIXED_MTIME, linkname };
+    } else if (entry.isFile()) {
+      const { size, mode, mtimeMs } = lstatSync(path);
+      // Stats.mtime is rounded, which can give the next second and invalidate a .pyc.
+      yield {
+        name,
+        type: 'file',
+        size,
+        mtime: new Date(Math.floor(mtimeMs)),
+        mode: mode & 0o100 ? 0o755 : 0o644,
+      };
+    } else throw new ArchiveError(`${quoted(name)} is a device, pipe or socket: leave it out`);
+  }
+}
+
+function checkLinks(root: string, headers: readonly TarHeader[]): void {
+  const packed = new Set(['', ...headers.map(({ name }) => name)]);
+  const links = new Map(
+    headers.flatMap(({ name, linkname }) => (linkname === undefined ? [] : [[name, linkname] as const])),
+  );
+  for (const name of links.keys()) {
+    const resolved = resolveLinks(name, links);
+    if (!resolved.ok) throw new ArchiveError(resolved.error);
+    if (!packed.has(resolved.value) && existsSync(join(root, name)))
+      throw new ArchiveError(
+        `the link ${quoted(name)} leads to ${quoted(resolved.value)}, which is excluded: include both or neither`,
+      );
+  }
+}
+
+/** Each write to gzip is a round trip to the thread pool, and a small file would make three. */
+async function* batched(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  const batch: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    batch.push(chunk);
+    bytes += chunk.length;
+    if (bytes < CHUNK_BYTES) continue;
+    bytes = 0;
+    yield Buffer.concat(batch.splice(0));
+  }
+  yield Buffer.concat(batch);
+}
