@@ -113,6 +113,11 @@ export class ApiClient {
     this.#allowsOld = this.#onOldAnswer !== null;
   }
 
+  /** The tenant chosen by flag, environment or cluster file; null leaves the choice to the token. */
+  get tenant(): string | null {
+    return this.#tenant;
+  }
+
   get url(): string {
     return this.#base.href.replace(/\/$/, '');
   }

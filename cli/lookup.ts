@@ -1,5 +1,8 @@
 /** Finds what a person means: by an id, the beginning of one, or a name. */
+
 import type { Paths, Run, RunDetail, RunList, Task, TaskList, Worker } from '../client/index.ts';
+import { MAX_NAME_BYTES } from '../protocols/schema/fields.ts';
+import { DEFAULT_TENANT, tenantOf } from '../protocols/schema/tenant.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
@@ -42,24 +45,72 @@ export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: reado
   );
 }
 
-/** A name stands for its newest task, as for `submit`, and NAME@VERSION for another. */
+/** The tenant in which the server resolves this client's names. */
+export async function ownTenant(client: ApiClient): Promise<string> {
+  return client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
+}
+
+/** `unsupported` means that the server does not have the route. */
+async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsupported'> {
+  try {
+    return await request;
+  } catch (error) {
+    if (!(error instanceof CliError) || error.exitCode !== EXIT.NOT_FOUND) throw error;
+    // Older releases use the same status and code for an unknown route as for an unknown object.
+    return error.message.startsWith('there is nothing at ') ? 'unsupported' : 'missing';
+  }
+}
+
+const lookUpName = (client: ApiClient, name: string): ReturnType<typeof lookUp> =>
+  lookUp(client.get('/functions/{name}', { path: { name } }));
+
+/** False while the master, or the node that is asked, runs a release without per-tenant names. */
+export const hasTenantNames = async (client: ApiClient): Promise<boolean> =>
+  (await lookUpName(client, '-')) !== 'unsupported';
+
+const FULL_ID = /^[0-9a-f]{32}$/;
+
+/** URLs drop the segments `.` and `..`, and a long name with a version can exceed the route's limit. */
+const fitsInPath = (name: string): boolean => name !== '.' && name !== '..' && name.length <= MAX_NAME_BYTES;
+
+/**
+ * Finds a task by id, NAME, NAME@VERSION or id prefix, in that order. Only a full id can select another tenant's task: a
+ * prefix such as `add` cannot be told from a name.
+ */
 export async function findTask(client: ApiClient, wanted: string): Promise<Task> {
-  const { tasks } = await firstTasks(client);
+  refuseEmpty('tasks', wanted);
+  if (FULL_ID.test(wanted)) {
+    const byId = await lookUp(client.get('/tasks/{task_id}', { path: { task_id: wanted } }));
+    if (typeof byId !== 'string') return byId;
+  }
+  const byName = fitsInPath(wanted) ? await lookUpName(client, wanted) : 'unsupported';
+  if (typeof byName !== 'string') return byName;
+  const [{ tasks }, tenant] = await Promise.all([firstTasks(client), ownTenant(client)]);
+  const own = tasks.filter((task) => tenantOf(task) === tenant);
   const task =
     tasks.find(({ task_id: id }) => id === wanted) ??
-    tasks.find(({ name }) => name === wanted) ??
-    tasks.find(({ name, version }) => `${name}@${version}` === wanted) ??
+    (byName === 'unsupported' ? matchName(own, wanted) : undefined) ??
     onlyOne(
       'tasks',
       wanted,
-      tasks.filter(({ task_id: id }) => id.startsWith(wanted)),
+      own.filter(({ task_id: id }) => id.startsWith(wanted)),
     );
   if (task !== null) return task;
+  const others = tasks.filter((each) => tenantOf(each) !== tenant);
+  const elsewhere = matchName(others, wanted) ?? others.find(({ task_id: id }) => id.startsWith(wanted));
+  const missing = `there is no task ${JSON.stringify(wanted)}`;
   throw new CliError(
     EXIT.NOT_FOUND,
-    `there is no task ${JSON.stringify(wanted)}: "fsched task list" lists them, "fsched task upload FILE" makes one`,
+    elsewhere
+      ? `${missing} in tenant ${tenant}: to use the one in tenant ${tenantOf(elsewhere)}, give --tenant ${tenantOf(elsewhere)}`
+      : `${missing}: "fsched task list" lists them, "fsched task upload FILE" makes one`,
   );
 }
+
+/** @param tasks newest first */
+const matchName = (tasks: readonly Task[], wanted: string): Task | undefined =>
+  tasks.find(({ name }) => name === wanted) ??
+  tasks.find(({ name, version }) => `${name}@${version}` === wanted);
 
 /** The beginning of an id stands for one of the latest runs. */
 export async function findRun(client: ApiClient, wanted: string): Promise<RunDetail> {

@@ -1,4 +1,5 @@
 /** Tables for people: columns side by side in at most `width` columns of the terminal. */
+import { DEFAULT_TENANT, tenantOf } from '../protocols/schema/tenant.ts';
 import { printable } from '../protocols/schema/text.ts';
 import { displayWidth } from './display-width.ts';
 
@@ -31,6 +32,15 @@ export function formatTable<Row>(
   );
   const titles = columns.map((column) => column.title);
   return [titles, ...cells].map((row) => formatLine(row, columns, widths));
+}
+
+/** Adds a TENANT column if a row belongs to a named tenant, because names are unique only within a tenant. */
+export function withTenantColumn<Row extends { readonly tenant?: string }>(
+  rows: readonly Row[],
+  columns: readonly Column<Row>[],
+): readonly Column<Row>[] {
+  if (rows.every((row) => tenantOf(row) === DEFAULT_TENANT)) return columns;
+  return [...columns, { title: 'TENANT', value: tenantOf, cut: 'middle' }];
 }
 
 /** Takes columns from the widest that may be cut until the line fits, or none may be cut any more. */

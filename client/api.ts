@@ -1382,6 +1382,7 @@ export type Webhook = {
   created_at: string;
   /** Who made it. */
   created_by: string;
+  tenant: string | null;
   /** Runs that are over and that it is still to be told of. */
   pending: number;
   last_sent_at: string | null;
@@ -1614,6 +1615,24 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/functions/{name}": {
+    /** Look up a function by name. Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`. */
+    get: {
+      parameters: {
+        path: {
+          /** NAME for the newest version, or NAME@VERSION. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": TaskDetail;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
   "/tasks/{task_id}/limits": {
     /** Say how many runs of a function there may be at a time. In the whole cluster, of all versions together, and of those that are uploaded later. Runs beyond that wait, and hold up no others; those that run go on. */
     put: {
@@ -1834,7 +1853,7 @@ export type Paths = {
           type?: "run-queued" | "run-placed" | "run-started" | "run-requeued" | "run-raced" | "run-ended" | "task-uploaded" | "task-benchmarked" | "task-deleted" | "member-joined" | "member-left" | "member-drained" | "member-undrained" | "master-changed" | "model-changed" | "events-missed" | "events-ended" | undefined;
           /** Id of the run. */
           run?: string | undefined;
-          /** Id of a task, or name of a function. */
+          /** Id of a task, or name of a function in the caller's tenant. */
           task?: string | undefined;
           /** Peer id or name of a node. */
           node?: string | undefined;
@@ -1956,7 +1975,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Have runs that are over told to a URL. Each is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is what GET /runs tells of the run. It is signed as Standard Webhooks has it, and tried for 24 hours until it is answered with 2xx. */
+    /** Have runs that are over told to a URL. Each is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is what GET /runs tells of the run. It is signed as Standard Webhooks has it, and tried for 24 hours until it is answered with 2xx. With the Fsched-Tenant header it receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
     post: {
       parameters: {};
       requestBody: {

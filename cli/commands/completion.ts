@@ -1,11 +1,13 @@
 import { Argument, Command, Option } from 'commander';
 import type { Environment } from '../../node/config/config.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationMs, makeClient, withApiOptions } from '../api-command.ts';
 import { expectedAt, type Suggestion } from '../completion/expected.ts';
 import { joinPieces, SCRIPTS, SHELLS, type Shell } from '../completion/scripts.ts';
 import { EXIT } from '../exit-codes.ts';
+import { ownTenant } from '../lookup.ts';
 import type { makeProgram } from '../program.ts';
 
 const MORE = `
@@ -58,7 +60,10 @@ async function complete(program: Command, words: readonly string[]): Promise<rea
 const PLACES: Readonly<Record<string, string>> = { file: ':files', dir: ':dirs' };
 
 const listTasks = async (client: ApiClient): Promise<readonly Suggestion[]> => {
-  const { tasks } = await client.get('/tasks');
+  const tenant = await ownTenant(client);
+  // The header keeps other tenants from filling the page; sub-tenants are still listed.
+  const page = await client.get('/tasks', { headers: { 'fsched-tenant': tenant } });
+  const tasks = page.tasks.filter((task) => tenantOf(task) === tenant);
   // Versions of one function have one name.
   return [...new Set(tasks.map(({ name }) => name))].map((name) => ({ value: name, about: 'function' }));
 };

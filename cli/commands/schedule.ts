@@ -14,7 +14,7 @@ import {
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { show } from '../output.ts';
-import { type Column, formatPairs, formatTable } from '../table.ts';
+import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
 const MORE = `
 CRON is minute, hour, day of the month, month and day of the week, or one of
@@ -113,7 +113,7 @@ async function list(flags: ApiFlags): Promise<void> {
   show(flags, answer, ({ schedules }) =>
     schedules.length === 0
       ? ['no schedules: "fsched schedule add NAME FUNCTION --cron CRON" makes one']
-      : formatTable(schedules, COLUMNS),
+      : formatTable(schedules, withTenantColumn(schedules, COLUMNS)),
   );
 }
 

@@ -25,7 +25,7 @@ import { findTask, firstTasks, tellMore } from '../lookup.ts';
 import { show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
-import { type Column, formatPairs, formatTable, wrap } from '../table.ts';
+import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '../table.ts';
 
 export function registerTask(program: Command): void {
   const task = program
@@ -140,7 +140,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   show(flags, answer, ({ tasks, total }) =>
     tasks.length === 0
       ? ['no tasks yet: "fsched task upload FILE" makes one']
-      : [...formatTable(tasks, COLUMNS), ...tellMore(total, tasks.length)],
+      : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...tellMore(total, tasks.length)],
   );
 }
 
@@ -182,6 +182,7 @@ const describe = (task: TaskDetail): readonly string[] => [
   ...formatPairs([
     ['task', task.task_id],
     ['function', `${task.name}, version ${task.version}: ${task.name}@${task.version}`],
+    ...(task.tenant === 'default' ? [] : [['tenant', task.tenant] as const]),
     ['file', `${task.file_name}, ${formatBytes(task.size)}`],
     ['sha256', task.sha256],
     ['command', task.command ?? 'none: give --command when you run it'],

@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
 import type { Webhook, WebhookRequest } from '../../client/index.ts';
 import { readSmallFile } from '../../node/small-file.ts';
+import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
+import { hasTenantNames } from '../lookup.ts';
 import { show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
@@ -11,7 +13,11 @@ const MORE = `
 Each run that is over is posted as JSON, at least once: {"type": "run.failed",
 "timestamp", "data"}. It is signed as Standard Webhooks has it, by the secret in
 FILE, such as "openssl rand -base64 32" makes, so that any of their libraries
-can check it. Until the answer is 2xx it is tried again, for 24 hours.`;
+can check it. Until the answer is 2xx it is tried again, for 24 hours.
+
+With --tenant it receives the runs of that tenant and its sub-tenants; without,
+those of all tenants. --function names a function of that tenant, or of the
+default tenant.`;
 
 export function registerWebhook(program: Command): void {
   const webhook = withStaleOption(withApiOptions(program.command('webhook')))
@@ -38,12 +44,23 @@ interface AddFlags extends ApiFlags {
   readonly function?: string;
 }
 
+/** An older master ignores the tenant, and would create or delete a cluster-wide webhook instead. */
+async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
+  const client = makeClient(flags);
+  if (client.tenant === null || (await hasTenantNames(client))) return client;
+  throw new CliError(
+    EXIT.REFUSED,
+    `this cluster cannot limit a webhook to tenant ${client.tenant}: upgrade all members, or omit --tenant for a cluster-wide webhook`,
+  );
+}
+
 async function add(name: string, url: string, flags: AddFlags): Promise<void> {
   const secret = await readSmallFile(flags.secretFile).catch((cause: unknown) => {
     throw CliError.because(EXIT.USAGE, "--secret-file can't be read", cause);
   });
   const body: WebhookRequest = { name, url, function_name: flags.function, secret: secret.trim() };
-  show(flags, await makeClient(flags).post('/webhooks', { body }), () => [
+  const client = await webhookClient(flags);
+  show(flags, await client.post('/webhooks', { body }), () => [
     `webhook ${name} is told of runs from now on`,
   ]);
 }
@@ -56,16 +73,25 @@ const COLUMNS: readonly Column<Webhook>[] = [
   { title: 'LAST SENT', value: ({ last_sent_at: at }) => (at === null ? '' : formatMoment(at)) },
 ];
 
+const TENANT_COLUMN: Column<Webhook> = {
+  title: 'TENANT',
+  value: ({ tenant }) => tenant ?? '(all)',
+  cut: 'middle',
+};
+
 async function list(flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).get('/webhooks');
+  const columns = answer.webhooks.some(({ tenant }) => tenant) ? [...COLUMNS, TENANT_COLUMN] : COLUMNS;
   show(flags, answer, ({ webhooks }) =>
     webhooks.length === 0
       ? ['no webhooks: "fsched webhook add NAME URL --secret-file FILE" makes one']
-      : [...formatTable(webhooks, COLUMNS), ...webhooks.flatMap(complaints)],
+      : [...formatTable(webhooks, columns), ...webhooks.flatMap(complaints)],
   );
 }
 
-function complaints({ name, trouble, last_given_up: lost }: Webhook): readonly string[] {
+function complaints(webhook: Webhook): readonly string[] {
+  const { tenant, trouble, last_given_up: lost } = webhook;
+  const name = tenant ? `${webhook.name} (tenant ${tenant})` : webhook.name;
   return [
     ...(trouble === null ? [] : wrap(`${name} did not take the latest event: ${trouble}`)),
     ...(lost === null ? [] : wrap(`${name} was never told of run ${lost.run_id}: ${lost.reason}`)),
@@ -73,6 +99,7 @@ function complaints({ name, trouble, last_given_up: lost }: Webhook): readonly s
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
-  const answer = await makeClient(flags).delete('/webhooks/{name}', { path: { name } });
+  const client = await webhookClient(flags);
+  const answer = await client.delete('/webhooks/{name}', { path: { name } });
   show(flags, answer, () => [`webhook ${name} is deleted`]);
 }

@@ -94,7 +94,10 @@ export class Courier {
     try {
       await Promise.all(Array.from({ length: AT_ONCE }, takeTurns));
     } catch (error) {
-      this.#deps.logger.error({ err: error, webhook: webhook.name }, 'webhook could not be served');
+      this.#deps.logger.error(
+        { err: error, webhook: webhook.name, tenant: webhook.tenant },
+        'webhook could not be served',
+      );
     } finally {
       this.#busy.delete(webhook.id);
     }
@@ -115,7 +118,10 @@ export class Courier {
     const failures = (this.#tried.get(key)?.failures ?? 0) + 1;
     const againAtMs = clock.monotonicMs() + spread(backOff(RETRY, failures - 1), random);
     this.#tried.set(key, { failures, againAtMs });
-    logger.debug({ webhook: webhook.name, run: runId, reason: sent.error }, 'webhook did not take an event');
+    logger.debug(
+      { webhook: webhook.name, tenant: webhook.tenant, run: runId, reason: sent.error },
+      'webhook did not take an event',
+    );
   }
 
   async #send(webhook: Webhook, run: Run): Promise<Outcome<void, string>> {
@@ -147,10 +153,11 @@ export class Courier {
     return traced(this.#deps, step, send, (sent) => (sent.ok ? null : sent.error));
   }
 
-  async #settle({ id, name }: Webhook, runId: string, failure: string | null): Promise<void> {
+  async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
     const { propose, clock, logger } = this.#deps;
     this.#tried.delete(`${id} ${runId}`);
-    if (failure !== null) logger.warn({ webhook: name, run: runId, reason: failure }, 'webhook was not told');
+    if (failure !== null)
+      logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook was not told');
     await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
   }
 }

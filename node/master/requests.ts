@@ -8,6 +8,7 @@ import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
 import type { AuditEntry, MemberRole, Scope } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
+import type { QualifiedName } from './names.ts';
 
 export interface UploadFields {
   readonly name: string | null;
@@ -98,15 +99,15 @@ export interface SubmitRequest extends Urgency, Pick<RunSpec, 'traceparent'> {
   readonly timeLimitMs?: number | null;
 }
 
-export type ScheduleRequest = Omit<Schedule, 'id' | 'createdAtMs' | 'createdBy'>;
+export type ScheduleRequest = Omit<Schedule, 'id' | 'createdAtMs' | 'createdBy' | 'tenantScoped'>;
 
-export type WebhookRequest = Pick<Webhook, 'name' | 'url' | 'functionName'> & {
+export type WebhookRequest = Pick<Webhook, 'name' | 'url' | 'functionName' | 'tenant'> & {
   /** What its events are signed by. */
   readonly secret: Uint8Array;
 };
 
 export interface ExplainRequest {
-  readonly task: { readonly id: string } | { readonly name: string; readonly tenant: string };
+  readonly task: { readonly id: string } | QualifiedName;
   /** As of `ExecuteRequest`. */
   readonly within: string | null;
   readonly inputSize: number;

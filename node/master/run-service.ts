@@ -1,18 +1,18 @@
 /** Runs as clients ask for them: predicted, admitted, awaited. */
 
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_MAX_SLOWDOWN } from '../../predictor/choose-ways.ts';
 import { MAX_PARAMETERS_BYTES, MAX_WAYS, type Needs } from '../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { type Mode, type Run, type RunChoice, type RunSpec, runsBefore } from '../../protocols/schema/run.ts';
-import { dueOfKey } from '../../protocols/schema/schedule.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../ports.ts';
 import { hasParameters, hasSecrets, isAfter } from '../state/inputs.ts';
 import type { Tables } from '../state/tables.ts';
+import { storedKey } from './idempotency-keys.ts';
+import { resolveFunction } from './names.ts';
 import type { ExecuteRequest, RunRequest, SubmitRequest } from './requests.ts';
 import type { Scheduler } from './scheduler.ts';
 import { inputSizeOf } from './submission.ts';
@@ -79,7 +79,11 @@ export class RunService {
         race: request.race === spec.race,
       });
     // Before its task is looked for, which may have been deleted since.
-    const key = keyWithin(request.within ?? null, request.idempotencyKey);
+    const { within = null } = request;
+    const key = storedKey(this.#deps.tables, request.idempotencyKey, {
+      namespace: within,
+      owns: (owner) => within === null || isWithin(owner, within),
+    });
     const repeated = this.#repeated(key, changed);
     if (repeated) return repeated;
     const task = taskOf(this.#deps.tables, request);
@@ -123,10 +127,11 @@ export class RunService {
         message: `parameters.input_size must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}; leave it out to use the size of the parameters in bytes`,
       });
     }
+    const resolved = resolveFunction(tables, { tenant, name: request.functionName });
     // By name: a newer task may have taken it since. That of a deleted task isn't known any more.
     const isAsked = (task: Task | undefined) =>
       [undefined, request.functionName].includes(task?.name) ||
-      task === tables.taskNamed(request.functionName, tenant);
+      (resolved.ok && task?.id === resolved.value.id);
     const urgency = {
       ...(priority !== undefined && { priority }),
       ...(startByMs !== undefined && { startByMs }),
@@ -142,6 +147,7 @@ export class RunService {
     // Not its deadlines: they may be told as of now.
     const changed: Compare = (spec) =>
       firstOf({
+        tenant: tenantOf(spec) === tenant,
         function_name: isAsked(tables.task(spec.taskId)),
         ...comparedInput(spec, { ...request, inputSize, parameters }),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
@@ -154,17 +160,15 @@ export class RunService {
         race: race === spec.race,
         ...comparedNeeds(spec, needs),
       });
-    const key = keyWithin(tenant === DEFAULT_TENANT ? null : tenant, request.idempotencyKey);
+    const key = storedKey(tables, request.idempotencyKey, {
+      namespace: tenant === DEFAULT_TENANT ? null : tenant,
+      owns: (owner) => owner === tenant,
+    });
     const repeated = this.#repeated(key, changed);
     if (repeated) return repeated;
     if (!isTenant(tables, tenant)) return unknownTenant(tenant);
-    const task = tables.taskNamed(request.functionName, tenant);
-    if (!task) {
-      return fail({
-        code: 'NOT_FOUND',
-        message: `there is no function ${JSON.stringify(request.functionName)}; upload its file to /controller/task/new first`,
-      });
-    }
+    if (!resolved.ok) return resolved;
+    const task = resolved.value;
     const missing = runsBefore(after).find((id) => {
       const run = tables.run(id);
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
@@ -261,12 +265,6 @@ function needsOf(task: Pick<Task, 'needs'>, own: Needs = {}): Pick<RunSpec, 'nee
   const needs = { ...task.needs, ...own };
   return Object.keys(needs).length === 0 ? {} : { needs };
 }
-
-/** A key of one tenant tells it nothing of what others made by the same. */
-const keyWithin = (within: string | null, key: string | null): string | null =>
-  within === null || key === null || dueOfKey(key) !== null
-    ? key
-    : createHash('sha256').update(`${within}\n${key}`).digest('hex');
 
 /** As far as whoever asks may see it. */
 export function taskOf(

@@ -1,12 +1,20 @@
 /** Makes, shows, pauses and deletes schedules. `Timekeeper` has their runs made. */
+import { supports } from '../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { RunState } from '../../protocols/schema/run.ts';
-import { MAX_SCHEDULED_PARAMETERS_BYTES, type ScheduleState } from '../../protocols/schema/schedule.ts';
+import {
+  MAX_SCHEDULED_PARAMETERS_BYTES,
+  type Schedule,
+  type ScheduleState,
+} from '../../protocols/schema/schedule.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { readTimetable } from '../timetable.ts';
 import { nextDue } from './due-times.ts';
+import { requireFeature } from './feature-level.ts';
+import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from './names.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { ScheduleRequest } from './requests.ts';
 import { inputSizeOf } from './submission.ts';
@@ -46,34 +54,46 @@ export class ScheduleService {
    */
   async create(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
     const { tables, random, clock, propose } = this.#deps;
-    const { name } = request;
-    const same = tables.schedules.named(name);
-    if (same) return this.#sameOrConflict(same, request);
+    const name = { tenant: tenantOf(request), name: request.name };
+    const same = resolveSchedule(tables, name);
+    if (same.ok) return this.#sameOrConflict(same.value, request);
     const refusal = faultOf(request, clock.nowMs()) ?? this.#obstacle(request);
     if (refusal) return refusal;
-    const schedule = { ...request, id: random.id(), createdAtMs: clock.nowMs(), createdBy: by };
+    const schedule: Schedule = {
+      ...request,
+      id: random.id(),
+      createdAtMs: clock.nowMs(),
+      createdBy: by,
+      ...(supports(tables.featureLevel, 'tenantNames') && { tenantScoped: true }),
+    };
     const outcome = await propose({ type: 'schedule-put', schedule });
     if (!outcome.ok) return unavailable(outcome.error);
-    const made = tables.schedules.named(name);
-    return made ? this.#sameOrConflict(made, request) : unknown(name);
+    const made = resolveSchedule(tables, name);
+    if (made.ok) return this.#sameOrConflict(made.value, request);
+    if (outcome.value.ok) return made;
+    // Below `tenantNames` the table rejects a name that any tenant uses.
+    const gate = requireFeature('tenantNames', this.#deps);
+    const remedy = gate.ok ? 'try again' : gate.error.message;
+    return fail({ code: 'CONFLICT', message: `the schedule name ${request.name} is taken: ${remedy}` });
   }
 
-  async pause(name: string, paused: boolean): Promise<Answer<ScheduleView>> {
+  async pause(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>> {
     const { tables, clock, propose } = this.#deps;
-    const id = tables.schedules.named(name)?.schedule.id;
-    if (id === undefined) return unknown(name);
+    const found = resolveSchedule(tables, name);
+    if (!found.ok) return found;
+    const { id } = found.value.schedule;
     const outcome = await propose({ type: 'schedule-pause', id, paused, atMs: clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
     const state = tables.schedules.get(id);
-    return state ? succeed(this.#view(state)) : unknown(name);
+    return state ? succeed(this.#view(state)) : unknownName('schedule', name);
   }
 
   /** Runs that it made go on. */
-  async delete(name: string): Promise<Answer<ScheduleView>> {
-    const state = this.#deps.tables.schedules.named(name);
-    if (!state) return unknown(name);
-    const outcome = await this.#deps.propose({ type: 'schedule-delete', id: state.schedule.id });
-    return outcome.ok ? succeed(this.#view(state)) : unavailable(outcome.error);
+  async delete(name: QualifiedName): Promise<Answer<ScheduleView>> {
+    const found = resolveSchedule(this.#deps.tables, name);
+    if (!found.ok) return found;
+    const outcome = await this.#deps.propose({ type: 'schedule-delete', id: found.value.schedule.id });
+    return outcome.ok ? succeed(this.#view(found.value)) : unavailable(outcome.error);
   }
 
   #view(state: ScheduleState): ScheduleView {
@@ -91,13 +111,11 @@ export class ScheduleService {
   }
 
   /** What keeps a schedule from being made that isn't wrong with the request itself. */
-  #obstacle({ functionName, tenant }: ScheduleRequest): Answer<never> | null {
+  #obstacle(request: ScheduleRequest): Answer<never> | null {
     const { tables } = this.#deps;
-    const task = tables.taskNamed(functionName, tenant);
-    if (!task) {
-      const message = `there is no function ${JSON.stringify(functionName)} to be run by the clock; upload its file first`;
-      return fail({ code: 'NOT_FOUND', message });
-    }
+    const found = resolveFunction(tables, { tenant: tenantOf(request), name: request.functionName });
+    if (!found.ok) return found;
+    const task = found.value;
     if (task.command === null) {
       const message = `it is not known how to start ${task.fileName}; upload it again with a command`;
       return fail({ code: 'UNPROCESSABLE', message });
@@ -138,9 +156,3 @@ export function viewSchedule(
     trouble: timekeeper?.troubleOf(state.schedule.id) ?? null,
   };
 }
-
-const unknown = (name: string): Answer<never> =>
-  fail({
-    code: 'NOT_FOUND',
-    message: `there is no schedule ${JSON.stringify(name)}; GET /schedules lists them`,
-  });

@@ -103,7 +103,10 @@ export class Timekeeper {
       if (skipped !== undefined) await this.#skip(schedule, step.dueAtMs, skipped);
     } catch (error) {
       // A mistake with one of them must not end the master, and the next one after it.
-      logger.error({ err: error, schedule: schedule.name }, 'schedule could not be served');
+      logger.error(
+        { err: error, schedule: schedule.name, tenant: schedule.tenant },
+        'schedule could not be served',
+      );
       this.#defer(id, { message: 'the master failed to make its run; its log has the cause' });
     }
   }
@@ -134,7 +137,11 @@ export class Timekeeper {
     const { propose, logger } = this.#deps;
     const outcome = await propose({ type: 'schedule-skip', id: schedule.id, dueAtMs, reason });
     // Where it isn't committed the next look finds it due as before.
-    if (outcome.ok) logger.info({ schedule: schedule.name, dueAtMs, reason }, 'schedule got no run');
+    if (outcome.ok)
+      logger.info(
+        { schedule: schedule.name, tenant: schedule.tenant, dueAtMs, reason },
+        'schedule got no run',
+      );
   }
 
   #defer(id: string, { message, retryAfterSeconds = RETRY_SECONDS }: Omit<ApiFailure, 'code'>): void {

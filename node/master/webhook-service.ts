@@ -1,12 +1,17 @@
 /** Makes, shows and deletes webhooks. `Courier` tells them of runs. */
+
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../protocols/schema/webhook.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { Courier } from './courier.ts';
+import { requireFeature } from './feature-level.ts';
+import { type QualifiedName, resolveFunction, resolveWebhook } from './names.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { WebhookRequest } from './requests.ts';
+import { isTenant, unknownTenant } from './tenant-service.ts';
 import { STALE_KEY, type Vault } from './vault.ts';
 
 /** Each is looked at whenever a run ends. */
@@ -35,8 +40,10 @@ export class WebhookService {
   }
 
   /** @param by who asks for it: a name for people */
-  async create({ secret, ...request }: WebhookRequest, by: string): Promise<Answer<WebhookView>> {
+  async create({ secret, ...wanted }: WebhookRequest, by: string): Promise<Answer<WebhookView>> {
     const { random, vault, clock, propose } = this.#deps;
+    // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.
+    const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
     const obstacle = this.#obstacle(request);
     if (obstacle !== null) return obstacle;
     const id = random.id();
@@ -45,36 +52,43 @@ export class WebhookService {
     const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy: by };
     const outcome = await propose({ type: 'webhook-put', webhook });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed(this.#view(webhook.name) ?? { ...NEWS, webhook });
+    if (outcome.value.ok) return succeed({ ...NEWS, webhook });
     return outcome.value.code === 'STALE' ? fail(STALE_KEY) : taken(webhook.name);
   }
 
-  async delete(name: string): Promise<Answer<WebhookView>> {
-    const view = this.#view(name);
-    if (!view) {
-      const message = `there is no webhook ${JSON.stringify(name)}; GET /webhooks lists them`;
-      return fail({ code: 'NOT_FOUND', message });
-    }
-    const outcome = await this.#deps.propose({ type: 'webhook-delete', id: view.webhook.id });
-    return outcome.ok ? succeed(view) : unavailable(outcome.error);
+  async delete(name: QualifiedName): Promise<Answer<WebhookView>> {
+    const { tables, courier, propose } = this.#deps;
+    const found = resolveWebhook(tables, name);
+    if (!found.ok) return found;
+    const { id } = found.value.webhook;
+    const outcome = await propose({ type: 'webhook-delete', id });
+    return outcome.ok
+      ? succeed({ ...found.value, trouble: courier.troubleOf(id) })
+      : unavailable(outcome.error);
   }
 
-  #obstacle({ name, functionName }: Pick<WebhookRequest, 'name' | 'functionName'>): Answer<never> | null {
+  #obstacle(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {
     const { tables } = this.#deps;
-    if (this.#view(name)) return taken(name);
-    if (functionName !== null && !tables.taskNamed(functionName)) {
-      const message = `there is no function ${JSON.stringify(functionName)} whose runs could be told; upload its file first`;
-      return fail({ code: 'NOT_FOUND', message });
+    const { name, functionName } = request;
+    const tenant = tenantOf(request);
+    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (resolveWebhook(tables, { tenant, name }).ok) return taken(name);
+    if (functionName !== null) {
+      const task = resolveFunction(tables, { tenant, name: functionName });
+      if (!task.ok) return task;
+      if (task.value.name !== functionName) {
+        const message = `a webhook covers all versions of a function: give ${JSON.stringify(task.value.name)} instead of ${JSON.stringify(functionName)}`;
+        return fail({ code: 'BAD_REQUEST', message });
+      }
     }
     if (tables.webhooks.all().length >= MAX_WEBHOOKS) {
       const message = `there are ${MAX_WEBHOOKS} webhooks, which is the most; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
-    return null;
-  }
-
-  #view(name: string): WebhookView | undefined {
-    return viewWebhooks(this.#deps.tables, this.#deps.courier).find(({ webhook }) => webhook.name === name);
+    if (request.tenant === undefined) return null;
+    // An older member would ignore the tenant and, as master, send it every tenant's runs.
+    const gate = requireFeature('tenantNames', this.#deps);
+    return gate.ok ? null : gate;
   }
 }
 

@@ -2,6 +2,7 @@
  * What the REST room needs of the daemon. `node/service/backend.ts` implements it, and a fake in tests.
  * The methods up to `nodePrincipal` are called on any node, the others only on the one that is master.
  */
+
 import type { Duplex, Readable } from 'node:stream';
 import type { WayChoice } from '../../predictor/choose-ways.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../predictor/types.ts';
@@ -17,6 +18,7 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { Room } from '../disk/reserve.ts';
 import type { DeletedTask } from '../master/delete-task.ts';
+import type { QualifiedName } from '../master/names.ts';
 import type { Receipt } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
@@ -207,6 +209,8 @@ export interface RestBackend {
   createTask(upload: Upload): Promise<Answer<Task>>;
   tasks(): readonly Task[];
   task(id: string): TaskView | null;
+  /** Resolves NAME or NAME@VERSION. */
+  functionNamed(name: QualifiedName): Answer<TaskView>;
   /** How many runs of its function there may be at a time; null: as many as there is room for. */
   limitTask(id: string, maxRunning: number | null): Promise<Answer<void>>;
   /** `force`: its runs that aren't over are cancelled first; else it is refused while there are any. */
@@ -238,15 +242,16 @@ export interface RestBackend {
   cancelRun(id: string): Promise<Answer<Run>>;
   /** Oldest first. */
   schedules(): readonly ScheduleView[];
+  scheduleNamed(name: QualifiedName): Answer<ScheduleView>;
   /** `by`: who asks. The same again is answered with the one that there is. */
   createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>>;
-  pauseSchedule(name: string, paused: boolean): Promise<Answer<ScheduleView>>;
-  deleteSchedule(name: string): Promise<Answer<ScheduleView>>;
+  pauseSchedule(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>>;
+  deleteSchedule(name: QualifiedName): Promise<Answer<ScheduleView>>;
   /** Oldest first. */
   webhooks(): readonly WebhookView[];
   /** `by`: who asks. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
-  deleteWebhook(name: string): Promise<Answer<WebhookView>>;
+  deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
   addWorker(host: string): Promise<Answer<Member>>;
   removeWorker(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>>;
   drainWorker(id: string, drained: boolean): Promise<Answer<void>>;

@@ -2,9 +2,11 @@
  * Whose things a request may see and make. A token may be of one tenant; whoever else asks may speak for one by the
  * header `Fsched-Tenant`, sees all without it, and makes what is of no other tenant.
  */
+
 import type { FastifyRequest } from 'fastify';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { DEFAULT_TENANT, isWithin, TenantName, tenantOf } from '../../protocols/schema/tenant.ts';
+import type { QualifiedName } from '../master/names.ts';
 import { ApiError } from './errors.ts';
 import type { Principal, RouteScope } from './principal.ts';
 
@@ -31,6 +33,12 @@ export function reachOf({ headers, principal }: FastifyRequest): Reach {
     throw new ApiError('FORBIDDEN', `the token is of the tenant ${bound}, and not of ${asked}`);
   return { own: asked, within: asked };
 }
+
+/** A name in a request belongs to the tenant that the request acts for, even if the caller can see others. */
+export const qualify = (request: FastifyRequest, name: string): QualifiedName => ({
+  tenant: reachOf(request).own,
+  name,
+});
 
 export const sees = ({ within }: Reach, noun: { readonly tenant?: string }): boolean =>
   within === null || isWithin(tenantOf(noun), within);

@@ -8,12 +8,13 @@ import type { LearnedFrom } from '../../protocols/schema/model.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Mode, Output, Run } from '../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../protocols/schema/task.ts';
-import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { ClusterView } from '../../protocols/schema/views.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
 import type { Master } from '../master/master.ts';
+import { type QualifiedName, resolveFunction, resolveSchedule } from '../master/names.ts';
 import { receiptOf } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
@@ -22,6 +23,7 @@ import type {
   SubmitRequest,
   Upload,
 } from '../master/requests.ts';
+import { taskOf } from '../master/run-service.ts';
 import { type ScheduleView, viewSchedule } from '../master/schedule-service.ts';
 import { taskEvidence, viewDrift } from '../master/way-planner.ts';
 import { viewWebhooks } from '../master/webhook-service.ts';
@@ -205,12 +207,21 @@ export class DaemonBackend implements RestBackend {
   }
 
   task(id: string): TaskView | null {
+    const task = this.#deps.tables.task(id);
+    return task ? this.#viewTask(task) : null;
+  }
+
+  functionNamed(name: QualifiedName): Answer<TaskView> {
+    const task = resolveFunction(this.#deps.tables, name);
+    return task.ok ? succeed(this.#viewTask(task.value)) : task;
+  }
+
+  #viewTask(stored: Task): TaskView {
     const { tables, clock } = this.#deps;
-    const name = tables.task(id)?.name;
-    const task = name === undefined ? undefined : tables.versionsOf(name).find((each) => each.id === id);
-    if (!task) return null;
+    const task =
+      tables.versionsOf(stored.name, tenantOf(stored)).find(({ id }) => id === stored.id) ?? stored;
     const { drift } = taskEvidence(tables, task, clock.nowMs());
-    return { task, profiles: tables.profiles(id), drift: viewDrift(drift) };
+    return { task, profiles: tables.profiles(task.id), drift: viewDrift(drift) };
   }
 
   limitTask: RestBackend['limitTask'] = (id, maxRunning) =>
@@ -272,6 +283,11 @@ export class DaemonBackend implements RestBackend {
   schedules(): readonly ScheduleView[] {
     const { tables, master } = this.#deps;
     return tables.schedules.all().map((state) => viewSchedule(state, tables, master()?.timekeeper ?? null));
+  }
+  scheduleNamed(name: QualifiedName): Answer<ScheduleView> {
+    const { tables, master } = this.#deps;
+    const state = resolveSchedule(tables, name);
+    return state.ok ? succeed(viewSchedule(state.value, tables, master()?.timekeeper ?? null)) : state;
   }
   createSchedule: RestBackend['createSchedule'] = (request, by) =>
     this.#withMaster((master) => master.schedules.create(request, by));
@@ -356,16 +372,20 @@ export class DaemonBackend implements RestBackend {
 
   explain({ task: wanted, within, inputSize, maxSlowdown }: ExplainRequest): Promise<Answer<Explanation>> {
     return this.#withMaster<Explanation>(async (master) => {
-      const { tables } = this.#deps;
-      const task = 'id' in wanted ? tables.task(wanted.id) : tables.taskNamed(wanted.name, wanted.tenant);
-      if (!task || (within !== null && !isWithin(tenantOf(task), within))) {
-        const which = 'id' in wanted ? `task ${wanted.id}` : `function ${JSON.stringify(wanted.name)}`;
-        return fail({ code: 'NOT_FOUND', message: `there is no ${which}; GET /tasks lists what there is` });
-      }
+      const found =
+        'id' in wanted ? this.#visibleTask(wanted.id, within) : resolveFunction(this.#deps.tables, wanted);
+      if (!found.ok) return found;
+      const task = found.value;
       const plan = await master.planner.plan(task, { command: null, inputSize, maxSlowdown });
       const { evidence, ...rest } = plan;
       return succeed({ ...rest, task, inputSize, curves: evidence.curves, drift: viewDrift(evidence.drift) });
     });
+  }
+
+  #visibleTask(taskId: string, within: string | null): Answer<Task> {
+    const task = taskOf(this.#deps.tables, { taskId, within });
+    if (task) return succeed(task);
+    return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists what there is` });
   }
 
   async #withMaster<T>(work: (master: Master) => Promise<Answer<T>>): Promise<Answer<T>> {

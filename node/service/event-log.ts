@@ -2,8 +2,10 @@
  * The latest events of the cluster, as this node has applied the log; all nodes have the same. Whoever follows them holds
  * no more than the id that it has come to, and reads on from there: here, or at another node.
  */
+
 import { type ClusterEvent, type EventFilter, type EventId, isWanted } from '../../protocols/schema/event.ts';
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Cancel } from '../ports.ts';
 import type { EventFeed } from '../rest/backend.ts';
 import { Signal } from '../signal.ts';
@@ -19,6 +21,12 @@ const FORMER_MEMBERS = 64;
 export interface EventLogOptions {
   /** So many are kept at least, and twice as many at most. @default 16384 */
   readonly keptEvents?: number;
+}
+
+/** A filter by function name matches in the caller's own tenant only; a task id matches in any visible tenant. */
+function isInNameScope(event: ClusterEvent, { task, within }: EventFilter): boolean {
+  if (task === null || !('taskId' in event) || event.taskId === task) return true;
+  return tenantOf(event) === (within ?? DEFAULT_TENANT);
 }
 
 export class EventLog implements EventFeed {
@@ -59,7 +67,8 @@ export class EventLog implements EventFeed {
     const found = this.#events.slice(from, from + EVENTS_AT_ONCE);
     const isAll = from + found.length === this.#events.length;
     const upTo = isAll ? Math.max(after, this.#last) : (found.at(-1)?.id ?? after);
-    return { events: [...missed, ...found.filter((event) => isWanted(event, filter))], upTo };
+    const wanted = found.filter((event) => isWanted(event, filter) && isInNameScope(event, filter));
+    return { events: [...missed, ...wanted], upTo };
   }
 
   onNews(listener: () => void): Cancel {

@@ -1,6 +1,8 @@
 /** The table of schedules: which there are, and until when each is settled. A due time is settled once. */
+
 import type { Command } from '../../protocols/schema/command.ts';
 import { dueOfKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { RowOf } from './image.ts';
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
@@ -19,13 +21,17 @@ export class ScheduleTable {
   get(id: string): ScheduleState | undefined {
     return this.#states.get(id);
   }
-  named(name: string): ScheduleState | undefined {
-    return this.all().find(({ schedule }) => schedule.name === name);
+  named(name: string, tenant: string): ScheduleState | undefined {
+    return this.all().find(({ schedule }) => schedule.name === name && tenantOf(schedule) === tenant);
   }
 
   /** False when its name, or id, is taken. */
   put(schedule: Schedule): boolean {
-    if (this.#states.has(schedule.id) || this.named(schedule.name)) return false;
+    // Entries from before `tenantNames` must replay with the result they had then.
+    const existing = schedule.tenantScoped
+      ? this.named(schedule.name, tenantOf(schedule))
+      : this.all().find((state) => state.schedule.name === schedule.name);
+    if (this.#states.has(schedule.id) || existing) return false;
     this.#states.set(schedule.id, {
       schedule,
       paused: false,

@@ -1,7 +1,9 @@
 /** The table of webhooks: which there are, and the runs that each is still to be told of. */
+
 import type { Command } from '../../protocols/schema/command.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import type { SealedSecret } from '../../protocols/schema/secret.ts';
+import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../protocols/schema/webhook.ts';
 import type { RowOf } from './image.ts';
 
@@ -12,6 +14,12 @@ const toState = ({ pending, ...state }: Kept): WebhookState => ({
   ...state,
   pending: Array.from(pending, ([runId, endedAtMs]) => ({ runId, endedAtMs })),
 });
+
+/** A tenant's webhook also covers its sub-tenants, unless it names a function: a name belongs to one tenant. */
+function receives(webhook: Webhook, tenant: string, functionName: string | undefined): boolean {
+  if (webhook.functionName === null) return webhook.tenant === undefined || isWithin(tenant, webhook.tenant);
+  return webhook.functionName === functionName && (webhook.tenant === undefined || webhook.tenant === tenant);
+}
 
 export class WebhookTable {
   /** By id, oldest first. */
@@ -28,10 +36,12 @@ export class WebhookTable {
     return [...this.#kept.values()].flatMap(({ webhook }) => webhook.secrets);
   }
 
-  /** False when its name, or id, is taken. */
+  /** False when its id is taken, or its name is taken in its tenant. */
   put(webhook: Webhook): boolean {
     const isTaken = [...this.#kept.values()].some(
-      (kept) => kept.webhook.name === webhook.name || kept.webhook.id === webhook.id,
+      (kept) =>
+        (kept.webhook.name === webhook.name && tenantOf(kept.webhook) === tenantOf(webhook)) ||
+        kept.webhook.id === webhook.id,
     );
     if (!isTaken)
       this.#kept.set(webhook.id, { webhook, pending: new Map(), lastSentAtMs: null, lastGivenUp: null });
@@ -53,7 +63,7 @@ export class WebhookTable {
   ended({ spec, finishedAtMs }: Run, functionName: string | undefined): void {
     if (spec.purpose !== 'run' || spec.rivalOf !== undefined) return;
     for (const { webhook, pending } of this.#kept.values()) {
-      if (webhook.functionName !== null && webhook.functionName !== functionName) continue;
+      if (!receives(webhook, tenantOf(spec), functionName)) continue;
       pending.set(spec.id, finishedAtMs ?? 0);
       const [oldest] = pending.keys();
       if (oldest !== undefined && pending.size > MAX_PENDING_EVENTS) pending.delete(oldest);

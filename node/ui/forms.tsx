@@ -4,7 +4,6 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { BenchmarkRequest, Submission, TaskDetail, Upload } from '../../client/index.ts';
 import { fsched, told, wordsOf } from './api.ts';
 import { go } from './route.ts';
-import { caller } from './state.ts';
 
 interface ActionProps {
   readonly title: string;
@@ -71,9 +70,10 @@ function SizeField({ size }: { readonly size: number | null }) {
   );
 }
 
-/** Who may speak for all makes what is of the function's tenant. */
-const headersFor = ({ tenant }: TaskDetail): Readonly<Record<string, string>> =>
-  caller.value?.tenant == null && tenant !== 'default' ? { 'fsched-tenant': tenant } : {};
+/** The function may belong to any tenant that the caller can see, and its name resolves only there. */
+const headersFor = ({ tenant }: TaskDetail): Readonly<Record<string, string>> => ({
+  'fsched-tenant': tenant,
+});
 
 export function RunForm({ task, size }: TaskFormProps) {
   const run = async (form: FormData): Promise<string> => {

@@ -56,6 +56,8 @@ export const Schedule = Type.Object({
   createdBy: name(255, { description: 'Who made it.' }),
   /** Whose function it is. Absent: the default one. */
   tenant: Type.Optional(TenantName),
+  /** The name must be unique in its tenant only (feature `tenantNames`). Absent: in the whole cluster. */
+  tenantScoped: Type.Optional(Type.Literal(true)),
 });
 export type Schedule = Value<typeof Schedule>;
 

@@ -13,6 +13,7 @@ import {
   type Value,
 } from './fields.ts';
 import { SealedSecrets } from './secret.ts';
+import { TenantName } from './tenant.ts';
 
 export const WebhookId = id('webhook');
 export const WebhookName = handle('webhook');
@@ -32,6 +33,11 @@ export const Webhook = Type.Object({
   secrets: SealedSecrets,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Who made it.' }),
+  /**
+   * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches in
+   * every tenant.
+   */
+  tenant: Type.Optional(TenantName),
 });
 export type Webhook = Value<typeof Webhook>;
 

@@ -12,13 +12,10 @@ import {
   ScheduleParams,
   toScheduleRequest,
 } from '../schemas/schedules.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { qualify, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['schedules'];
-
-const unknownSchedule = (name: string) =>
-  new ApiError('NOT_FOUND', `there is no schedule "${name}"; GET /schedules lists them`);
 
 /** They are told with the schedule, as JSON. */
 function checkShowable(parameters: unknown): void {
@@ -34,11 +31,6 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
   const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
     const reach = reachOf(request);
     return backend.schedules().filter(({ schedule }) => sees(reach, schedule));
-  };
-  const find = (request: FastifyRequest, name: string): ScheduleView => {
-    const found = seenBy(request).find(({ schedule }) => schedule.name === name);
-    if (found === undefined) throw unknownSchedule(name);
-    return found;
   };
 
   app.route({
@@ -65,7 +57,8 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
       params: ScheduleParams,
       response: { 200: ScheduleAnswer, ...masterErrors(404) },
     },
-    handler: async (request) => presentSchedule(find(request, request.params.name)),
+    handler: async (request) =>
+      presentSchedule(unwrap(backend.scheduleNamed(qualify(request, request.params.name)))),
   });
 
   app.route({
@@ -103,7 +96,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: ScheduleAnswer, ...masterErrors(404) },
     },
     handler: async (request) => {
-      const { name } = find(request, request.params.name).schedule;
+      const name = qualify(request, request.params.name);
       return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
     },
   });
@@ -121,7 +114,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: ScheduleAnswer, ...masterErrors(404) },
     },
     handler: async (request) => {
-      const { name } = find(request, request.params.name).schedule;
+      const name = qualify(request, request.params.name);
       return presentSchedule(unwrap(await backend.deleteSchedule(name)));
     },
   });

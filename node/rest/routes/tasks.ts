@@ -7,6 +7,7 @@ import { pageOf } from '../schemas/pages.ts';
 import {
   DeletedTask,
   DeleteTaskQuery,
+  FunctionParams,
   LimitsBody,
   presentTask,
   presentTaskDetail,
@@ -18,7 +19,7 @@ import {
   TaskQuery,
   UploadForm,
 } from '../schemas/tasks.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { qualify, reachOf, sees } from '../tenancy.ts';
 import { receiveUpload } from '../upload.ts';
 import type { App, RouteContext } from './context.ts';
 
@@ -91,6 +92,23 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       if (found === null || !sees(reachOf(request), found.task)) throw unknownTask(id);
       return presentTaskDetail(found);
     },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/functions/:name',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getFunction',
+      tags: ['tasks'],
+      summary: 'Look up a function by name',
+      description:
+        'Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`.',
+      params: FunctionParams,
+      response: { 200: TaskDetail, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      presentTaskDetail(unwrap(backend.functionNamed(qualify(request, request.params.name)))),
   });
 
   app.route({

@@ -1,5 +1,7 @@
 /** Webhooks: who is told when runs are over. */
+import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -10,11 +12,17 @@ import {
   WebhookList,
   WebhookParams,
 } from '../schemas/webhooks.ts';
+import { qualify, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['webhooks'];
 /** What runs on the cluster leaves it by them, and their addresses may be secrets. */
 const scope = 'operate';
+
+function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
+  const { own } = reachOf(request);
+  return own === DEFAULT_TENANT ? name : `${own}/${name}`;
+}
 
 export function webhookRoutes(app: App, { backend }: RouteContext): void {
   app.route({
@@ -27,25 +35,36 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       summary: 'List the webhooks',
       response: { 200: WebhookList, ...masterErrors() },
     },
-    handler: async () => ({ webhooks: backend.webhooks().map(presentWebhook) }),
+    handler: async (request) => {
+      const reach = reachOf(request);
+      const visible = backend.webhooks().filter(({ webhook }) => sees(reach, webhook));
+      return { webhooks: visible.map(presentWebhook) };
+    },
   });
 
   app.route({
     method: 'POST',
     url: '/webhooks',
-    config: { scope, subject: ({ body }) => (body as Static<typeof WebhookBody>).name },
+    config: {
+      scope,
+      subject: (request) => auditSubject(request, request.body as Static<typeof WebhookBody>),
+    },
     schema: {
       operationId: 'createWebhook',
       tags,
       summary: 'Have runs that are over told to a URL',
       description:
-        'Each is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is what GET /runs tells of the run. It is signed as Standard Webhooks has it, and tried for 24 hours until it is answered with 2xx.',
+        'Each is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is what GET /runs tells of the run. It is signed as Standard Webhooks has it, and tried for 24 hours until it is answered with 2xx. With the Fsched-Tenant header it receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
       body: WebhookBody,
       response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
     },
-    handler: async ({ body, principal }, reply) => {
+    handler: async (request, reply) => {
+      const { body, principal } = request;
       checkUrl(body.url);
-      const made = await backend.createWebhook(toWebhookRequest(body), principal?.who ?? 'nobody');
+      const made = await backend.createWebhook(
+        toWebhookRequest(body, reachOf(request).within),
+        principal?.who ?? 'nobody',
+      );
       return reply.code(201).send(presentWebhook(unwrap(made)));
     },
   });
@@ -53,7 +72,10 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
   app.route({
     method: 'DELETE',
     url: '/webhooks/:name',
-    config: { scope, subject: ({ params }) => (params as Static<typeof WebhookParams>).name },
+    config: {
+      scope,
+      subject: (request) => auditSubject(request, request.params as Static<typeof WebhookParams>),
+    },
     schema: {
       operationId: 'deleteWebhook',
       tags,
@@ -62,7 +84,8 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       params: WebhookParams,
       response: { 200: WebhookAnswer, ...masterErrors(404) },
     },
-    handler: async ({ params }) => presentWebhook(unwrap(await backend.deleteWebhook(params.name))),
+    handler: async (request) =>
+      presentWebhook(unwrap(await backend.deleteWebhook(qualify(request, request.params.name)))),
   });
 }
 

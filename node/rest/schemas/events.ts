@@ -11,7 +11,10 @@ export const EventQuery = Type.Object({
   }),
   type: Type.Optional(Type.Enum([...EVENT_TYPES])),
   run: Type.Optional(RunId),
-  task: Type.Optional({ ...FunctionName, description: 'Id of a task, or name of a function.' }),
+  task: Type.Optional({
+    ...FunctionName,
+    description: "Id of a task, or name of a function in the caller's tenant.",
+  }),
   node: Type.Optional(name(128, { description: 'Peer id or name of a node.' })),
 });
 

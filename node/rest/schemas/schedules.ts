@@ -50,7 +50,7 @@ export const PauseBody = Type.Object(
   { title: 'SchedulePause', examples: [{ paused: true }] },
 );
 
-const { id: _, parameters: __, ...told } = Schedule.properties;
+const { id: _, parameters: __, tenantScoped: _scoped, ...told } = Schedule.properties;
 const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
   parameters: Type.Unknown({ description: 'As they were given; null without any.' }),
@@ -98,7 +98,7 @@ export const ScheduleList = Type.Object(
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {
   const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;
-  const { id: _, parameters, ...rest } = schedule;
+  const { id: _, tenantScoped: _scoped, parameters, ...rest } = schedule;
   return {
     ...toJson({ ...rest, tenant: tenantOf(schedule) }),
     parameters: parameters === null ? null : JSON.parse(parameters),

@@ -1,6 +1,6 @@
 /** Tasks and their profiles as JSON. */
 import Type, { type Static } from 'typebox';
-import { amount, MAX_NAME_BYTES, nullable, TaskId } from '../../../protocols/schema/fields.ts';
+import { amount, FunctionName, MAX_NAME_BYTES, nullable, TaskId } from '../../../protocols/schema/fields.ts';
 import { mean } from '../../../protocols/schema/statistics.ts';
 import { MAX_WARM, MaxRunning, Profile, Task as TaskNoun } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -234,6 +234,10 @@ export const presentTaskDetail = ({ task, profiles, drift }: TaskView): TaskDeta
 });
 
 export const TaskParams = Type.Object({ task_id: TaskId });
+
+export const FunctionParams = Type.Object({
+  name: { ...FunctionName, description: 'NAME for the newest version, or NAME@VERSION.' },
+});
 
 export const LimitsBody = Type.Object(
   { max_running: MostRunning },

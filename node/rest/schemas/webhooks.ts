@@ -1,7 +1,9 @@
 /** Webhooks as JSON, and what they are sent. */
+
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { TenantName } from '../../../protocols/schema/tenant.ts';
 import { Webhook, WebhookName } from '../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../master/requests.ts';
 import type { WebhookView } from '../../master/webhook-service.ts';
@@ -32,9 +34,10 @@ export const WebhookBody = Type.Object(
 
 export const WebhookParams = Type.Object({ name: WebhookName });
 
-const { id: _, secrets: __, ...told } = Webhook.properties;
+const { id: _, secrets: __, tenant: _tenant, ...told } = Webhook.properties;
 const WebhookObject = named('Webhook', {
   ...jsonProperties(told),
+  tenant: nullable({ ...TenantName, description: 'The tenant whose runs it receives; null: all tenants.' }),
   pending: Type.Integer({ description: 'Runs that are over and that it is still to be told of.' }),
   last_sent_at: nullable({ ...Timestamp, description: 'When it last took an event.' }),
   last_given_up: nullable(
@@ -54,6 +57,7 @@ const example: WebhookJson = {
   function_name: null,
   created_at: '2025-01-31T12:00:00.000Z',
   created_by: 'root',
+  tenant: null,
   pending: 1,
   last_sent_at: '2025-01-31T12:10:00.000Z',
   last_given_up: null,
@@ -67,15 +71,19 @@ export const WebhookList = Type.Object(
 );
 
 export function presentWebhook({ webhook, pending, trouble, ...state }: WebhookView): WebhookJson {
-  const { id: _, secrets: __, ...rest } = webhook;
-  return { ...toJson(rest), ...toJson(state), pending: pending.length, trouble };
+  const { id: _, secrets: __, tenant = null, ...rest } = webhook;
+  return { ...toJson(rest), ...toJson(state), tenant, pending: pending.length, trouble };
 }
 
-export const toWebhookRequest = (body: Static<typeof WebhookBody>): WebhookRequest => ({
+export const toWebhookRequest = (
+  body: Static<typeof WebhookBody>,
+  tenant: string | null,
+): WebhookRequest => ({
   name: body.name,
   url: body.url,
   functionName: body.function_name ?? null,
   secret: Uint8Array.from(Buffer.from(body.secret.replace(PREFIX, ''), 'base64')),
+  ...(tenant !== null && { tenant }),
 });
 
 /** What a webhook is sent of a run that is over. */

@@ -390,6 +390,17 @@ describe('tables', () => {
   });
 });
 
+test("without GET /functions, a name still resolves in the caller's tenant only", async () => {
+  const all = ['red.web', 'red', 'default'].map((tenant) => ({ ...task, task_id: `id-${tenant}`, tenant }));
+  for (const tenant of [null, 'red']) {
+    const { seen } = await fsched(['task', 'delete', 'sort'], {
+      'GET /tasks': [200, { tasks: all }],
+      'GET /whoami': [200, { tenant }],
+    });
+    assert.equal(seen.at(-1)?.request, `DELETE /tasks/id-${tenant ?? 'default'}`);
+  }
+});
+
 test('NAME@VERSION names one of several tasks', async () => {
   const older = { ...task, task_id: 'an-older-one', version: 1 };
   const answers = {

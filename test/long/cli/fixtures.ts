@@ -367,6 +367,7 @@ export const webhook: Webhook = {
   created_by: 'root',
   pending: 3,
   last_sent_at: '2025-01-31T12:00:00.000Z',
+  tenant: null,
   last_given_up: { run_id: 'run122', at: '2025-01-30T12:00:00.000Z', reason: 'it answered 500' },
   trouble: 'it answered 502',
 };

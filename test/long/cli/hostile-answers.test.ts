@@ -54,6 +54,7 @@ const FACTS: Readonly<Record<string, unknown>> = {
   '/cluster': cluster,
   '/healthz': health,
   '/tasks': { tasks: [{ ...task, name: 'sort' }] },
+  '/functions/sort': taskDetail,
   '/predictor/model': model,
   '/predictor/explain': explanation,
   '/cluster/worker/list': { a: cluster.members[0] },

@@ -60,7 +60,7 @@ export class FakeNode implements AsyncDisposable {
   readonly #server: Server;
 
   private constructor(answers: Readonly<Record<string, FakeAnswer>>) {
-    this.#answers = answers;
+    this.#answers = { 'GET /whoami': [200, { tenant: null }], ...answers };
     this.#server = createServer((request, response) => void this.#answer(request, response));
   }
   static async start(answers: Readonly<Record<string, FakeAnswer>>): Promise<FakeNode> {
@@ -77,7 +77,7 @@ export class FakeNode implements AsyncDisposable {
     this.seen.push({ request: `${request.method} ${request.url}`, headers: request.headers, body });
     const answer = this.#answers[`${request.method} ${path}`] ?? [
       404,
-      { message: 'There is no such thing.', code: 'NOT_FOUND' },
+      { message: `there is nothing at ${request.method} ${path}`, code: 'NOT_FOUND' },
     ];
     if (answer === 'silence') return;
     const [status, content] = typeof answer === 'function' ? answer() : answer;

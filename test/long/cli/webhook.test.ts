@@ -58,3 +58,20 @@ test('one is deleted by its name', async () => {
   assert.equal((await fsched(['delete', 'ci'], answers)).stdout, 'webhook ci is deleted\n');
   assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);
 });
+
+test('--tenant is refused before an older master can ignore it', async () => {
+  const file = join(folder, 'tenant-secret');
+  await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw');
+  for (const args of [
+    ['add', 'ci', webhook.url, '--secret-file', file],
+    ['delete', 'ci'],
+  ]) {
+    const { exitCode, stderr, seen } = await fsched([...args, '--tenant', 'red'], {});
+    assert.equal(exitCode, 5);
+    assert.match(stderr, /cannot limit a webhook to tenant red/);
+    assert.deepEqual(
+      seen.filter(({ request }) => !request.startsWith('GET')),
+      [],
+    );
+  }
+});

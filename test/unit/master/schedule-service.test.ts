@@ -45,8 +45,11 @@ test('a schedule tells when it is next due; while it is paused it is not', async
   const made = granted(await create());
   assert.equal(made.nextAtMs, Date.parse('2023-11-15T01:30:00Z'));
   assert.deepEqual([made.schedule.parameters, made.schedule.createdBy], ['{"input_size":5}', 'root']);
-  assert.equal(granted(await service.pause('nightly', true)).nextAtMs, null);
-  assert.equal(granted(await service.pause('nightly', false)).nextAtMs, made.nextAtMs);
+  assert.equal(granted(await service.pause({ tenant: 'default', name: 'nightly' }, true)).nextAtMs, null);
+  assert.equal(
+    granted(await service.pause({ tenant: 'default', name: 'nightly' }, false)).nextAtMs,
+    made.nextAtMs,
+  );
 });
 
 test('the same request again gets the one that there is; another of its name is refused until it is deleted', async () => {
@@ -55,7 +58,7 @@ test('the same request again gets the one that there is; another of its name is 
   assert.equal(granted(await create()).schedule, schedule);
   assert.equal(refusal(await create({ cron: '@daily' }))?.code, 'CONFLICT');
   assert.equal(refusal(await create({ parameters: null }))?.code, 'CONFLICT');
-  granted(await service.delete('nightly'));
+  granted(await service.delete({ tenant: 'default', name: 'nightly' }));
   assert.notEqual(granted(await create({ cron: '@daily' })).schedule.id, schedule.id);
   assert.equal(tables.schedules.all().length, 1);
 });
@@ -67,7 +70,7 @@ test('what could never run is refused at the door, and says what to do', async (
     [{ cron: 'soon' }, 'BAD_REQUEST', /write minute, hour/],
     [{ timezone: 'Mars/Base' }, 'BAD_REQUEST', /write one such as/],
     [{ cron: '0 0 30 2 *' }, 'UNPROCESSABLE', /never comes/],
-    [{ functionName: 'none' }, 'NOT_FOUND', /upload its file first/],
+    [{ functionName: 'none' }, 'NOT_FOUND', /upload its file/],
     [{ functionName: 'bare' }, 'UNPROCESSABLE', /upload it again with a command/],
     [{ parameters: '{"input_size": -1}' }, 'BAD_REQUEST', /whole number/],
     [{ parameters: JSON.stringify('x'.repeat(16 * 1024)) }, 'TOO_LARGE', /at most 16 KiB/],
@@ -84,6 +87,20 @@ test('there are so many at most, and what is unknown is not found', async () => 
   const { create, service } = setUp();
   for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
   assert.match(refusal(await create())?.message ?? '', /which is the most/);
-  for (const answer of [await service.pause('nightly', true), await service.delete('nightly')])
+  for (const answer of [
+    await service.pause({ tenant: 'default', name: 'nightly' }, true),
+    await service.delete({ tenant: 'default', name: 'nightly' }),
+  ])
     assert.equal(refusal(answer)?.code, 'NOT_FOUND');
+});
+
+test("another tenant's name is a conflict below tenantNames, and free from then on", async () => {
+  const { create, apply } = setUp();
+  apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
+  const { schedule } = granted(await create({ tenant: 'red' }));
+  assert.equal(schedule.tenantScoped, undefined);
+  assert.match(refusal(await create())?.message ?? '', /nightly is taken: .* need feature level 2/);
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.notEqual(granted(await create()).schedule.id, schedule.id);
+  assert.equal(granted(await create({ tenant: 'red' })).schedule.id, schedule.id);
 });

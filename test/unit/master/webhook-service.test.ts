@@ -43,12 +43,29 @@ test('its secret is kept sealed, for this webhook only', async () => {
 });
 
 test('what can not be is refused, and says what to do', async () => {
-  const { create, service } = setUp();
+  const { create, service, apply } = setUp();
+  apply({ type: 'feature-level', level: 2, members: [] });
   assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
   assert.equal(codeOf(await create({ functionName: TASK.name })), null);
   assert.equal(codeOf(await create()), 'CONFLICT', 'the name is taken');
-  assert.equal(codeOf(await service.delete('none')), 'NOT_FOUND');
-  assert.equal(codeOf(await service.delete('ci')), null);
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'ci' })), null);
   for (let made = 0; made < 100; made++) assert.equal(codeOf(await create({ name: `n${made}` })), null);
   assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
+});
+
+test('only cluster-wide webhooks can be created below tenantNames', async () => {
+  const { create, apply, tables } = setUp();
+  const scoped = [
+    { name: 'a', tenant: 'default' },
+    { name: 'b', functionName: TASK.name },
+  ];
+  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /need feature level 2/);
+  await create();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  for (const request of scoped) await create(request);
+  assert.deepEqual(
+    tables.webhooks.all().map(({ webhook }) => webhook.tenant),
+    [undefined, 'default', 'default'],
+  );
 });

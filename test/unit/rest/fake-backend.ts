@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
 import type { Room } from '../../../node/disk/reserve.ts';
 import type { DeletedTask } from '../../../node/master/delete-task.ts';
+import { type QualifiedName, unknownName } from '../../../node/master/names.ts';
 import type {
   BenchmarkRequest,
   Deed,
@@ -43,6 +44,7 @@ import type { Mode, Run, RunResult } from '../../../protocols/schema/run.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { Tenant } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView, MemberView } from '../../../protocols/schema/views.ts';
 import {
@@ -491,19 +493,32 @@ export class FakeBackend implements RestBackend {
     return succeed(run);
   }
 
+  functionNamed(wanted: QualifiedName): ReturnType<RestBackend['functionNamed']> {
+    const task = this.tasks()
+      .filter((each) => tenantOf(each) === wanted.tenant)
+      .sort((a, b) => b.createdAtMs - a.createdAtMs)
+      .find(({ name, version = 1 }) => [name, `${name}@${version}`].includes(wanted.name));
+    const view = task && this.task(task.id);
+    return view ? succeed(view) : unknownName('function', wanted);
+  }
+
   readonly scheduleRequests: (ScheduleRequest & { readonly by: string })[] = [];
   schedules = (): readonly ScheduleView[] => [aScheduleView];
   async createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
     this.scheduleRequests.push({ ...request, by });
     return succeed(aScheduleView);
   }
-  async pauseSchedule(name: string, paused: boolean): Promise<Answer<ScheduleView>> {
+  async pauseSchedule(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>> {
     const known = await this.deleteSchedule(name);
     return known.ok ? succeed({ ...known.value, paused, nextAtMs: null }) : known;
   }
-  async deleteSchedule(name: string): Promise<Answer<ScheduleView>> {
-    if (name === aScheduleView.schedule.name) return succeed(aScheduleView);
-    return fail({ code: 'NOT_FOUND', message: `there is no schedule "${name}"` });
+  async deleteSchedule(name: QualifiedName): Promise<Answer<ScheduleView>> {
+    return this.scheduleNamed(name);
+  }
+  scheduleNamed({ name, tenant }: QualifiedName): Answer<ScheduleView> {
+    if (name === aScheduleView.schedule.name && tenant === tenantOf(aScheduleView.schedule))
+      return succeed(aScheduleView);
+    return unknownName('schedule', { name, tenant });
   }
 
   readonly webhookRequests: (WebhookRequest & { readonly by: string })[] = [];
@@ -512,7 +527,7 @@ export class FakeBackend implements RestBackend {
     this.webhookRequests.push({ ...request, by });
     return succeed(aWebhookView);
   }
-  async deleteWebhook(name: string): Promise<Answer<WebhookView>> {
+  async deleteWebhook({ name }: QualifiedName): Promise<Answer<WebhookView>> {
     if (name === aWebhookView.webhook.name) return succeed(aWebhookView);
     return fail({ code: 'NOT_FOUND', message: `there is no webhook "${name}"` });
   }

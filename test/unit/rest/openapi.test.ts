@@ -186,6 +186,8 @@ test('what the server answers fits what the document promises', async () => {
     ['POST', '/predictor/model/train', '/predictor/model/train'],
     ['GET', '/predictor/explain', '/predictor/explain?task_id=t1&input_size=5'],
     ['GET', '/tasks', '/tasks'],
+    ['GET', '/functions/{name}', '/functions/sort'],
+    ['GET', '/functions/{name}', '/functions/none'],
     ['GET', '/tasks/{task_id}', '/tasks/t1'],
     ['GET', '/tasks/{task_id}', '/tasks/none'],
     ['DELETE', '/tasks/{task_id}', '/tasks/t1'],

@@ -15,6 +15,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /cluster/worker/list': 'read',
   'GET /cluster/workers': 'read',
   'GET /events': 'read',
+  'GET /functions/{name}': 'read',
   'GET /healthz': 'anyone',
   'GET /livez': 'probe',
   'GET /metrics': 'read',

@@ -30,7 +30,7 @@ test('schedules: all, one, and 404 with a sentence', async () => {
   const missing = await rest.call('GET', '/schedules/none');
   assert.deepEqual(
     [missing.status, missing.json.message],
-    [404, 'there is no schedule "none"; GET /schedules lists them'],
+    [404, 'there is no schedule "none" in tenant default; GET /schedules lists them'],
   );
 });
 

@@ -17,6 +17,7 @@ test('webhooks are listed without their secrets', async () => {
     function_name: null,
     created_at: at,
     created_by: 'test',
+    tenant: null,
     pending: 1,
     last_sent_at: at,
     last_given_up: { run_id: 'r0', at, reason: 'it answered 500' },

@@ -17,7 +17,7 @@ function withSchedule() {
       spec: spec(runId, { idempotencyKey: keyOfDue(of, dueAtMs) }),
       assignment: null,
     });
-  const state = () => tables.schedules.named('nightly');
+  const state = () => tables.schedules.named('nightly', 'default');
   return { tables, apply, run, state, before };
 }
 
@@ -71,4 +71,20 @@ test('tables without schedules are those of a node that knows none', () => {
   assert.notEqual(tables.fingerprint(), before);
   apply({ type: 'schedule-delete', id });
   assert.deepEqual(tables.schedules.all(), []);
+});
+
+test('names are unique per tenant, but cluster-wide for entries from before tenantNames', () => {
+  const { apply, tables } = withSchedule();
+  const red = { ...SCHEDULE, id: 'red', tenant: 'red' };
+  const exists = { ok: false, code: 'EXISTS' };
+  assert.deepEqual(apply({ type: 'schedule-put', schedule: red }), exists);
+  assert.deepEqual(apply({ type: 'schedule-put', schedule: { ...red, tenantScoped: true } }), { ok: true });
+  assert.deepEqual(
+    apply({ type: 'schedule-put', schedule: { ...red, id: 'again', tenantScoped: true } }),
+    exists,
+  );
+  assert.deepEqual(
+    ['default', 'red', 'blue'].map((tenant) => tables.schedules.named('nightly', tenant)?.schedule.id),
+    [id, 'red', undefined],
+  );
 });

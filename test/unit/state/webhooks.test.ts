@@ -80,3 +80,17 @@ test('secrets under another key than the current one are refused', () => {
   assert.deepEqual(anew(other), { ok: false, code: 'STALE' });
   assert.deepEqual(anew(secrets), { ok: true });
 });
+
+test('a webhook receives the runs of its tenant; one stored without a tenant receives those of all', () => {
+  const { apply, put, pending } = setUp();
+  put('all');
+  put('legacy', TASK.name);
+  apply({ type: 'webhook-put', webhook: webhookOf('red', { tenant: 'red' }) });
+  apply({ type: 'webhook-put', webhook: webhookOf('named', { tenant: 'red', functionName: TASK.name }) });
+  for (const [id, tenant] of Object.entries({ a: 'red', b: 'red.web', c: 'redder' })) {
+    apply({ type: 'task-create', task: { ...TASK, id, tenant } });
+    apply({ type: 'run-create', spec: spec(id, { taskId: id, tenant }), assignment: assignment() });
+    apply(finish(id));
+  }
+  assert.deepEqual(pending(), { all: 'abc', legacy: 'abc', red: 'ab', named: 'a' });
+});

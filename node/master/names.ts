@@ -1,0 +1,52 @@
+/**
+ * Resolves the names of functions, schedules and webhooks. A name is looked up in exactly one tenant, never in its
+ * parent or sub-tenants, however much the caller may see. Only ids and lists span tenants.
+ */
+import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
+import type { ScheduleState } from '../../protocols/schema/schedule.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { WebhookState } from '../../protocols/schema/webhook.ts';
+import type { Tables } from '../state/tables.ts';
+
+export interface QualifiedName {
+  readonly tenant: string;
+  readonly name: string;
+}
+
+/** Resolves NAME to the newest version of the function, and NAME@VERSION to that version. */
+export function resolveFunction(tables: Pick<Tables, 'taskNamed'>, wanted: QualifiedName): Answer<Task> {
+  const task = tables.taskNamed(wanted.name, wanted.tenant);
+  return task ? succeed(task) : unknownName('function', wanted);
+}
+
+export function resolveSchedule(
+  tables: Pick<Tables, 'schedules'>,
+  wanted: QualifiedName,
+): Answer<ScheduleState> {
+  const state = tables.schedules.named(wanted.name, wanted.tenant);
+  return state ? succeed(state) : unknownName('schedule', wanted);
+}
+
+/** The names of cluster-wide webhooks belong to the default tenant. */
+export function resolveWebhook(
+  tables: Pick<Tables, 'webhooks'>,
+  wanted: QualifiedName,
+): Answer<WebhookState> {
+  const state = tables.webhooks
+    .all()
+    .find(({ webhook }) => webhook.name === wanted.name && tenantOf(webhook) === wanted.tenant);
+  return state ? succeed(state) : unknownName('webhook', wanted);
+}
+
+const REMEDIES = {
+  function: 'upload its file to /controller/task/new first',
+  schedule: 'GET /schedules lists them',
+  webhook: 'GET /webhooks lists them',
+} as const;
+
+/** The message does not reveal whether another tenant uses the name. */
+export function unknownName(kind: keyof typeof REMEDIES, { tenant, name }: QualifiedName): Answer<never> {
+  const message = `there is no ${kind} ${JSON.stringify(name)} in tenant ${tenant}; ${REMEDIES[kind]}`;
+  return fail({ code: 'NOT_FOUND', message });
+}
