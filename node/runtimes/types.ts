@@ -5,6 +5,8 @@ export interface InstalledRuntime {
   /** Absolute path of the interpreter itself, never of a version manager's shim. */
   readonly executable: string;
   readonly platform: string;
+  /** The parts of the installation that a sandbox must show besides `executable`. */
+  readonly readOnly?: readonly string[];
 }
 
 export type InstalledRuntimes = Readonly<Partial<Record<Runtime, InstalledRuntime>>>;

@@ -1,0 +1,74 @@
+/** The sandbox commands that start a handler, or a plain script with installed dependencies. */
+import { totalmem } from 'node:os';
+import { join } from 'node:path';
+import { type Handler, MAX_VALUE_BYTES, type Runtime } from '../../protocols/schema/function.ts';
+import { PROGRAM_DIRECTORY, programPath } from './programs.ts';
+import type { InstalledRuntime, SandboxCommand } from './types.ts';
+
+/** Paths are as the sandbox sees them. The caller mounts both directories. */
+interface Code {
+  readonly runtime: InstalledRuntime;
+  readonly codeDirectory: string;
+  readonly environmentDirectory: string | null;
+}
+
+export interface HandlerOptions extends Code {
+  readonly handler: Handler;
+  /** The file or pipe to which responses are appended. */
+  readonly responsePath: string;
+  readonly function: {
+    readonly name: string;
+    readonly version: number | string;
+    readonly memoryBytes: number | null;
+  };
+}
+
+/** Replaces the first word of a `python3 …` or `node …` command. Interpreter options may follow. */
+export function scriptCommand(options: Code & { readonly kind: Runtime }): SandboxCommand {
+  const { kind, runtime, codeDirectory, environmentDirectory } = options;
+  const variables: Record<string, string> = { FSCHED_CODE_DIR: codeDirectory };
+  if (kind === 'python') variables.PYTHONDONTWRITEBYTECODE = '1';
+  if (environmentDirectory !== null) {
+    variables.FSCHED_DEPENDENCIES_DIR = environmentDirectory;
+    // Python finds sitecustomize.py there, which activates the dependencies.
+    if (kind === 'python') variables.PYTHONPATH = PROGRAM_DIRECTORY;
+    else variables.NODE_PATH = join(environmentDirectory, 'node_modules');
+  }
+  // Worker threads and forked processes inherit --require.
+  const flags = kind === 'python' ? ['-s'] : ['--require', programPath('loader-program.cjs')];
+  return {
+    words: [runtime.executable, ...flags],
+    variables,
+    readOnly: [PROGRAM_DIRECTORY, ...(runtime.readOnly ?? []), runtime.executable],
+  };
+}
+
+export function handlerCommand(options: HandlerOptions): SandboxCommand {
+  const { handler, codeDirectory, environmentDirectory, responsePath } = options;
+  const { name, version, memoryBytes } = options.function;
+  const { words, variables, readOnly } = scriptCommand({ ...options, kind: handler.runtime });
+  // -u keeps the logs of a process that is killed. -S skips the node's site-packages and their .pth files.
+  const shim =
+    handler.runtime === 'python'
+      ? [environmentDirectory === null ? '-u' : '-uS', programPath('fsched_handler.py')]
+      : [programPath('handler-program.cjs')];
+  return {
+    words: [...words, ...shim, responsePath, String(MAX_VALUE_BYTES)],
+    variables: {
+      ...variables,
+      FSCHED_HANDLER_FILE: handler.file,
+      FSCHED_HANDLER_NAME: handler.name,
+      FSCHED_FUNCTION_ARN: `arn:aws:lambda:local:000000000000:function:${name}`,
+      _HANDLER: `${handler.file.replace(/\.\w+$/, '')}.${handler.name}`,
+      LAMBDA_TASK_ROOT: codeDirectory,
+      LAMBDA_RUNTIME_DIR: PROGRAM_DIRECTORY,
+      AWS_LAMBDA_FUNCTION_NAME: name,
+      AWS_LAMBDA_FUNCTION_VERSION: String(version),
+      AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(Math.ceil((memoryBytes ?? totalmem()) / 1024 ** 2)),
+      AWS_LAMBDA_INITIALIZATION_TYPE: 'on-demand',
+      AWS_LAMBDA_LOG_GROUP_NAME: `/aws/lambda/${name}`,
+      AWS_LAMBDA_LOG_STREAM_NAME: `${name}/${version}`,
+    },
+    readOnly,
+  };
+}

@@ -1,0 +1,82 @@
+/** Calls a handler in any of Lambda's styles: return value, promise, callback or `context.succeed`. */
+import type { ReceivedCall } from './channel.ts';
+import { runtimeError } from './results.ts';
+
+type Callback = (error?: unknown, value?: unknown) => void;
+export type HandlerFunction = (event: unknown, context: object, callback: Callback) => unknown;
+
+export interface LoadedHandler {
+  readonly handler: HandlerFunction;
+  /** The object that has the handler as a property: its `this`. */
+  readonly owner: unknown;
+}
+
+/** The first result ends the call. */
+export interface Completion {
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+  /** Runs if the event loop becomes empty before there is a result. */
+  onIdle(): void;
+}
+
+function refuseHttpContext(): never {
+  throw new TypeError(
+    "the handler uses an HTTP response object, as in OpenFaaS or Express, but its second argument is Lambda's context: return the result instead",
+  );
+}
+
+function createContext({ id, deadlineMs }: ReceivedCall, done: Callback) {
+  const { env } = process;
+  return {
+    awsRequestId: id,
+    functionName: env.AWS_LAMBDA_FUNCTION_NAME,
+    functionVersion: env.AWS_LAMBDA_FUNCTION_VERSION,
+    invokedFunctionArn: env.FSCHED_FUNCTION_ARN,
+    memoryLimitInMB: env.AWS_LAMBDA_FUNCTION_MEMORY_SIZE,
+    logGroupName: env.AWS_LAMBDA_LOG_GROUP_NAME,
+    logStreamName: env.AWS_LAMBDA_LOG_STREAM_NAME,
+    identity: undefined,
+    clientContext: undefined,
+    callbackWaitsForEmptyEventLoop: false,
+    getRemainingTimeInMillis: () => Math.max(0, deadlineMs - Date.now()),
+    done,
+    succeed: (value: unknown) => done(null, value),
+    fail: (error: unknown) => done(error ?? 'the handler called context.fail()'),
+    status: refuseHttpContext,
+    headers: refuseHttpContext,
+  };
+}
+
+/** Whether a handler that returned no promise may still deliver its result. Wrappers hide their parameter count. */
+function mayRespondLater(handler: HandlerFunction, returned: unknown): boolean {
+  if (handler.length >= 3) return true;
+  return (
+    returned === undefined && (handler.length === 2 || /^[^)]*(\.\.\.|,)|\barguments\b/.test(String(handler)))
+  );
+}
+
+export const neverSettled = (subject: string): Error =>
+  runtimeError(
+    'Runtime.UnsettledPromise',
+    `${subject} never settled and no work is pending: resolve or reject it on every path`,
+  );
+
+export function invoke({ handler, owner }: LoadedHandler, call: ReceivedCall, completion: Completion): void {
+  const done: Callback = (error, value) =>
+    error == null ? completion.resolve(value) : completion.reject(error);
+  const context = createContext(call, done);
+  let deferred: (() => void) | undefined;
+  const callback: Callback = (error, value) => {
+    if (context.callbackWaitsForEmptyEventLoop) deferred ??= () => done(error, value);
+    else done(error, value);
+  };
+  const returned = handler.call(owner, JSON.parse(call.event), context, callback);
+  const isPromise = typeof (returned as PromiseLike<unknown> | null)?.then === 'function';
+  completion.onIdle = () => {
+    if (deferred) deferred();
+    else if (isPromise) completion.reject(neverSettled("the handler's promise"));
+    else completion.resolve(returned);
+  };
+  if (isPromise || !mayRespondLater(handler, returned))
+    Promise.resolve(returned).then((value) => deferred ?? completion.resolve(value), completion.reject);
+}

@@ -1,0 +1,87 @@
+/** Turns what a handler returned or threw into JSON. */
+import type { HandlerException } from '../../../protocols/schema/function.ts';
+
+const MAX_TEXT = 16_384;
+const MAX_CAUSES = 5;
+/** `JSON.stringify` would silently write these as `{}`. */
+const OPAQUE = new Set([
+  'Map',
+  'Set',
+  'Promise',
+  'Generator',
+  'AsyncGenerator',
+  'ArrayBuffer',
+  'Blob',
+  'Response',
+  'ReadableStream',
+]);
+const { stringify, rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+
+/** A failure that the runtime detects. It has no frames of the function. */
+export const runtimeError = (name: string, message: string): Error =>
+  Object.assign(new Error(message), { name, stack: `${name}: ${message}` });
+
+function checkValue(key: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return rawJSON(String(value));
+  const tag = typeof value === 'object' && value !== null && Reflect.get(value, Symbol.toStringTag);
+  if (OPAQUE.has(tag) || (typeof value === 'number' && !Number.isFinite(value)))
+    throw new TypeError(`${tag || value}${key && ` at key "${key}"`} has no JSON form`);
+  return value;
+}
+
+export function encodeValue(value: unknown, limit: number): string {
+  let json: string | undefined;
+  try {
+    json = stringify(value ?? null, checkValue);
+    if (json === undefined) throw new TypeError(`a ${typeof value} has no JSON form`);
+  } catch (error) {
+    throw runtimeError('Runtime.MarshalError', `the return value is not JSON: ${describe(error).message}`);
+  }
+  const bytes = Buffer.byteLength(json);
+  if (bytes <= limit) return json;
+  throw runtimeError(
+    'Function.ResponseSizeTooLarge',
+    `the return value has ${bytes} bytes, over the limit of ${limit}: write it to an output file`,
+  );
+}
+
+/** Also removes the runtime from the "Require stack" of a missing module. */
+function withoutRuntimeFrames(text: string): string {
+  const isRuntimeFrame = (line: string): boolean =>
+    /^( +at |- )/.test(line) &&
+    (line.includes(`${__dirname}/`) || /[( ]node:(internal\/|diagnostics_channel)/.test(line));
+  return text
+    .split('\n')
+    .filter((line) => !isRuntimeFrame(line))
+    .join('\n');
+}
+
+function describe(thrown: unknown, depth = 0): HandlerException {
+  const { inspect, types } = process.getBuiltinModule('node:util');
+  if (!(thrown instanceof Error || types.isNativeError(thrown))) {
+    const message = typeof thrown === 'string' ? thrown : inspect(thrown);
+    return { type: typeof thrown, message, stack: message };
+  }
+  const { name, message, stack, cause } = thrown;
+  const causes =
+    cause !== undefined && depth < MAX_CAUSES ? `\nCaused by: ${describe(cause, depth + 1).stack}` : '';
+  return {
+    type: String(name === 'Error' ? thrown.constructor.name || name : name),
+    message: withoutRuntimeFrames(String(message)),
+    stack: withoutRuntimeFrames(String(stack ?? thrown)) + causes,
+  };
+}
+
+function shorten(text: string): string {
+  const half = MAX_TEXT / 2 - 1;
+  return text.length <= MAX_TEXT ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
+}
+
+export function encodeException(thrown: unknown): string {
+  try {
+    const { type, message, stack } = describe(thrown);
+    return stringify({ type: type.slice(0, 256), message: shorten(message), stack: shorten(stack) });
+  } catch {
+    return encodeException(runtimeError('Error', 'the handler threw a value that cannot be printed'));
+  }
+}

@@ -1,0 +1,33 @@
+/** Syntax checks that do not run the code. */
+
+const COMMONJS_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
+
+/** The loader and the handler program are separate bundles, so they share this through a registered symbol. */
+const LAST_LOADED = Symbol.for('fsched.lastLoaded');
+
+export function isCommonJs(source: string): boolean {
+  try {
+    process.getBuiltinModule('node:vm').compileFunction(source, COMMONJS_PARAMETERS);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function recordLoad(path: string): void {
+  Reflect.set(process, LAST_LOADED, path);
+}
+
+/** Node reports the position of a syntax error in an ES module only if the error ends the process. */
+export function locateSyntaxError(error: unknown): unknown {
+  const path: string | undefined = Reflect.get(process, LAST_LOADED);
+  if (!(error instanceof SyntaxError) || path === undefined || error.stack?.includes(path)) return error;
+  const { stderr } = process
+    .getBuiltinModule('node:child_process')
+    .spawnSync(process.execPath, ['--input-type=module', '--check'], {
+      input: process.getBuiltinModule('node:fs').readFileSync(path),
+    });
+  const [position = '', rest] = String(stderr).split(String(error));
+  if (rest !== undefined) error.stack = position.replace('[stdin]', () => path) + error.stack;
+  return error;
+}

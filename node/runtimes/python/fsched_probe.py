@@ -1,0 +1,33 @@
+"""Prints the InstalledRuntime of the interpreter that runs this file, as JSON."""
+
+import json
+import os
+import sys
+
+# Never a whole prefix: it may be a home directory or ~/.local, which also holds the node's data.
+INSTALLATION = ("bin", "lib", "lib64", "include", "ssl", "pyvenv.cfg")
+
+
+def c_library() -> str:
+    try:
+        return (os.confstr("CS_GNU_LIBC_VERSION") or "musl").replace(" ", "")
+    except (OSError, ValueError):
+        return "musl"
+
+
+def main() -> None:
+    if sys.version_info < (3, 8):
+        sys.exit("handlers need Python 3.8 or newer")
+    # A virtual environment is recognized by the path of its link to the interpreter.
+    resolve = os.path.realpath if sys.prefix == sys.base_prefix else os.path.abspath
+    prefixes = {resolve(sys.prefix), resolve(sys.base_prefix), os.path.realpath(sys.base_prefix)}
+    paths = [os.path.join(prefix, name) for prefix in prefixes - {"/", "/usr"} for name in INSTALLATION]
+    runtime = {
+        "executable": resolve(sys.executable),
+        "platform": f"{sys.implementation.cache_tag}{sys.abiflags}-{os.uname().machine}-{c_library()}",
+        "readOnly": sorted(filter(os.path.exists, paths)),
+    }
+    print(json.dumps(runtime))
+
+
+main()

@@ -1,0 +1,120 @@
+"""The parts of the Python runtime that only some runs need."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from fsched_json import RuntimeFailure
+from fsched_loader import INTERPRETER_PATH
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Awaitable, Callable
+
+MAX_TEXT = 16_384
+RUNTIME_FILES = (os.path.dirname(__file__) + "/", "<frozen importlib")
+
+
+def standard_module(name: str) -> Any:
+    """Imports a module even if the bundle has a file, such as token.py, with the name of one that it needs."""
+    path, sys.path = sys.path, INTERPRETER_PATH[:]
+    try:
+        return __import__(name)
+    finally:
+        sys.path = path
+
+
+def configure_logging(logging: Any) -> None:
+    """Lets logger levels alone decide what is logged. A root handler would make `basicConfig` do nothing."""
+    if getattr(logging, "lastResort", None):
+        logging.lastResort.setLevel(logging.NOTSET)
+        logging.lastResort.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
+
+
+def logging_spec() -> Any:
+    from _frozen_importlib_external import PathFinder
+
+    spec = PathFinder.find_spec("logging")
+    execute = spec.loader.exec_module
+
+    def execute_and_configure(module: Any) -> None:
+        execute(module)
+        configure_logging(module)
+
+    spec.loader.exec_module = execute_and_configure
+    return spec
+
+
+def inspect_argument_count(handler: Callable[..., Any]) -> int:
+    for count in (2, 1, 0):
+        try:
+            standard_module("inspect").signature(handler).bind(*range(count))
+            return count
+        except (TypeError, ValueError):
+            continue
+    return 2
+
+
+def wait_for(awaitable: Awaitable[Any]) -> Any:
+    """All calls share the event loop, because clients that a module keeps between calls are bound to it."""
+    asyncio = standard_module("asyncio")
+    warnings = standard_module("warnings")
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)
+            loop = asyncio.get_event_loop()
+    except RuntimeError:
+        loop = None
+    if loop is None or loop.is_closed():
+        loop = asyncio.new_event_loop()
+        asyncio.set_event_loop(loop)
+    return loop.run_until_complete(awaitable)
+
+
+def format_stack(error: BaseException) -> str:
+    report = standard_module("traceback").TracebackException.from_exception(error)
+    frames = [frame for frame in report.stack if not frame.filename.startswith(RUNTIME_FILES)]
+    report.stack[:] = frames[1:] if frames and frames[0].name == "run_until_complete" else frames
+    return "".join(report.format()).rstrip()
+
+
+def shorten(text: str) -> str:
+    half = MAX_TEXT // 2 - 1
+    return text if len(text) <= MAX_TEXT else f"{text[:half]}…{text[-half:]}"
+
+
+def describe(error: BaseException) -> dict[str, str]:
+    kind, message, stack = type(error).__name__, "", ""
+    if isinstance(error, RuntimeFailure):
+        kind, message = error.args
+    else:
+        try:
+            message = str(error)
+            stack = format_stack(error)
+        except Exception:
+            pass  # The function's own __str__ failed, or memory is exhausted.
+    if isinstance(error, SystemExit):
+        message = f"the function called sys.exit({message}) before the handler returned"
+    return {"type": kind[:256], "message": shorten(message), "stack": shorten(stack or f"{kind}: {message}")}
+
+
+def exit_without_waiting(status: int, flush: Callable[..., None]) -> None:
+    """Does what a normal exit does, except for joining the threads and processes that the function left running."""
+    import atexit
+    import gc
+    import io
+
+    multiprocessing = sys.modules.get("multiprocessing")
+    children = multiprocessing.active_children() if multiprocessing else []
+    # Multiprocessing ends its daemonic children itself. A pool would deadlock if its workers were killed first.
+    for child in children:
+        if not child.daemon:
+            child.kill()
+    # Python 3.8 joins the threads of an executor in an exit function.
+    executor_exit = getattr(sys.modules.get("concurrent.futures.thread"), "_python_exit", None)
+    atexit.unregister(executor_exit)
+    atexit._run_exitfuncs()
+    files = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
+    flush(*(each for each in gc.get_objects() if type(each) in files))
+    os._exit(status)
