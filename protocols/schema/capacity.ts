@@ -29,6 +29,7 @@ import {
   Ways,
   whole,
 } from './fields.ts';
+import { Platforms } from './function.ts';
 
 export const Hold = oneOf(['partition', 'pool', 'counted'], {
   description:
@@ -133,6 +134,10 @@ export const CapacityNotice = Type.Refine(
       labels: Type.Optional(NodeLabels),
       /** Of those that files are usually started by. Older versions don't tell. */
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
+      /** The platform of each language runtime. Older versions omit it. */
+      platforms: Type.Optional(Platforms),
+      /** Whether a function that requests network access gets it. Older versions omit it. */
+      allowsNetwork: Type.Optional(Type.Boolean()),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),
