@@ -86,7 +86,11 @@ async function writeEntry(path: string, entry: FileEntry, onUsage: (bytes: numbe
     }
     onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
     // Single files and archives from Windows have no mode.
-    fchmodSync(file, entry.isExecutable || magic === '\x7fELF' || magic.startsWith('#!') ? 0o755 : 0o644);
+    const isExecutable = entry.isExecutable || magic === '\x7fELF' || magic.startsWith('#!');
+    // Runs of a non-root daemon share its user, and without a sandbox nothing else stops an accidental write.
+    // Otherwise the bit is kept, because copies that a function makes inherit the mode.
+    const ownerWrite = process.geteuid?.() === 0 ? 0o200 : 0;
+    fchmodSync(file, (isExecutable ? 0o555 : 0o444) | ownerWrite);
     futimesSync(file, entry.mtime, entry.mtime);
     return magic;
   } finally {

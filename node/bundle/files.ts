@@ -19,11 +19,12 @@ export async function openBundleFiles(directory: string): Promise<BundleFiles> {
   }
   return {
     paths: paths.sort(),
-    async read(path, maxBytes) {
+    async read(path, maxBytes, offset = 0) {
       const found = await locate(root, path);
       if (found === null) return null;
       await using file = await open(found.path);
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.min(found.size, maxBytes)));
+      const buffer = Buffer.alloc(Math.min(found.size, maxBytes));
+      const { bytesRead } = await file.read(buffer, { position: offset });
       return buffer.subarray(0, bytesRead);
     },
   };

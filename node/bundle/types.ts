@@ -10,8 +10,8 @@ export interface BundleSource {
 /** Read access to the regular files of a bundle, by relative path. */
 export interface BundleFiles {
   readonly paths: readonly string[];
-  /** The first `maxBytes` of a file; null if there is no such file. */
-  read(path: string, maxBytes: number): Promise<Uint8Array | null>;
+  /** Up to `maxBytes` of a file, from `offset` (default 0); null if there is no such file. */
+  read(path: string, maxBytes: number, offset?: number): Promise<Uint8Array | null>;
 }
 
 /** An unpacked bundle. The cache does not evict it before `release`. */

@@ -1,0 +1,69 @@
+/** Runs one build step in a sandbox. `resolve` writes the lock; `install` reads it and writes the environment. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ENVIRONMENT_FILE, LOCK_FILE } from '../../protocols/schema/function.ts';
+import { openBundleFiles } from '../bundle/files.ts';
+import { writeTar } from '../bundle/write-tar.ts';
+import { formatBytes, plural } from '../format.ts';
+import { orNull } from '../or-null.ts';
+import { readDeclaration } from './detect.ts';
+import { BuildInputs, DependencyError, parseTable, tableAt } from './inputs.ts';
+import { type BuildJob, type InstallerSettings, SETTINGS_VARIABLE, scratchOf } from './job.ts';
+import { npmInstaller } from './npm/install.ts';
+import { PythonInstaller } from './python/install.ts';
+import { Workspace } from './workspace.ts';
+
+const LOCK_FORMAT = 1;
+
+async function build(job: BuildJob, settings: InstallerSettings): Promise<void> {
+  const { runtime, stage } = job.step;
+  const inputs = new BuildInputs(await openBundleFiles(job.codeDirectory));
+  const declaration = await readDeclaration(inputs, { runtime, entry: job.entry });
+  if (declaration === null) throw new DependencyError(`${job.entry} declares none`);
+  console.error(
+    `${stage === 'resolve' ? 'Resolving' : 'Installing'} ${declaration.source} with ${job.installer.name}`,
+  );
+  const workspace = new Workspace(job, settings, declaration.directory);
+  workspace.stage(inputs);
+  const installer =
+    declaration.runtime === 'python'
+      ? new PythonInstaller(declaration, workspace)
+      : npmInstaller(declaration, workspace);
+  const lockFile = join(job.workDirectory, LOCK_FILE);
+  if (stage === 'resolve') {
+    // The hash of the lock identifies the environment. The manifest extends it to options and local packages.
+    const lock = {
+      format: LOCK_FORMAT,
+      runtime,
+      manifest: await inputs.digest(declaration),
+      resolved: installer.resolve(),
+    };
+    writeFileSync(lockFile, `${JSON.stringify(lock, null, 2)}\n`);
+    return;
+  }
+  const lock = parseTable(LOCK_FILE, readFileSync(lockFile, 'utf8'), JSON.parse);
+  if (lock.format !== LOCK_FORMAT)
+    throw new DependencyError(
+      `${LOCK_FILE} has format ${lock.format}, but this node reads format ${LOCK_FORMAT}: upgrade the node`,
+    );
+  installer.install(tableAt(lock, 'resolved'));
+  const { files, bytes } = await writeTar(workspace.environment, join(job.workDirectory, ENVIRONMENT_FILE), {
+    gzipLevel: 1,
+    // node-gyp leaves a link to the Python of this node there.
+    excludes: (path) => path.endsWith('/node_gyp_bins'),
+  });
+  console.error(`Packed ${plural(files, 'file')}, ${formatBytes(bytes)}`);
+}
+
+const job: BuildJob = JSON.parse(process.argv[2] ?? '');
+const settings: InstallerSettings = JSON.parse(process.env[SETTINGS_VARIABLE] ?? '');
+delete process.env[SETTINGS_VARIABLE];
+try {
+  await build(job, settings);
+} catch (error) {
+  console.error(`cannot ${job.step.stage} the dependencies: ${(error as Error).message}`);
+  process.exitCode = 1;
+} finally {
+  // The worker removes whatever an install script has made read-only.
+  orNull(() => rmSync(scratchOf(job.workDirectory), { recursive: true, force: true }));
+}

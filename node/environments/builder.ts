@@ -1,0 +1,146 @@
+/** Finds the installers of a node, and turns a build step into a sandbox command. */
+import { access, constants, open, realpath } from 'node:fs/promises';
+import { dirname, isAbsolute, join } from 'node:path';
+import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { programPath } from '../runtimes/programs.ts';
+import type { InstalledRuntime, InstalledRuntimes, SandboxCommand } from '../runtimes/types.ts';
+import { DependencyError } from './inputs.ts';
+import { type BuildJob, type BuildRequest, homeOf, SETTINGS_VARIABLE } from './job.ts';
+import { addNpmSettings } from './npm/settings.ts';
+import { addPipSettings, addUvSettings } from './python/settings.ts';
+import { OperatorSettings } from './settings.ts';
+
+export interface BuilderOptions {
+  readonly searchPath: string;
+  /** The environment of the daemon. Only registry, proxy and CA settings reach a build. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly runtimes: InstalledRuntimes;
+}
+
+export interface Builder {
+  /** Reads the operator's configuration files again each time. The variables may hold credentials: never log them. */
+  command(request: BuildRequest): Outcome<SandboxCommand, string>;
+}
+
+interface Tools {
+  readonly uv: string | null;
+  /** The path of npm-cli.js. */
+  readonly npm: string | null;
+  /** The installation prefix of the function's Node, if it has the headers for native addons. */
+  readonly nodePrefix: string | null;
+}
+
+export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions): Promise<Builder> {
+  const tools = await findTools(searchPath, runtimes.node?.executable ?? process.execPath);
+  return {
+    command({ step, entry, codeDirectory, workDirectory }) {
+      const runtime = runtimes[step.runtime];
+      if (runtime === undefined)
+        return fail(`this node has no ${step.runtime} runtime: install it and restart the node`);
+      if (runtime.platform !== step.platform)
+        return fail(`the build is for ${step.platform}, but this node has ${runtime.platform}`);
+      try {
+        const settings = new OperatorSettings(env, homeOf(workDirectory));
+        const installer = (step.runtime === 'python' ? configurePython : configureNpm)(
+          runtime,
+          tools,
+          settings,
+        );
+        const job: BuildJob = {
+          step,
+          entry,
+          codeDirectory,
+          workDirectory,
+          searchPath,
+          installer,
+          interpreter: runtime.executable,
+        };
+        const program = programPath('build-program.mjs');
+        const needed = [
+          process.execPath,
+          program,
+          runtimes.node?.readOnly ?? [],
+          runtime.readOnly ?? [],
+          runtime.executable,
+        ].flat();
+        return succeed({
+          words: [process.execPath, program, JSON.stringify(job)],
+          variables: {
+            [SETTINGS_VARIABLE]: JSON.stringify({ variables: settings.variables, files: settings.files }),
+          },
+          readOnly: [...new Set([...needed, ...settings.readOnly])],
+        });
+      } catch (error) {
+        if (error instanceof DependencyError) return fail(error.message);
+        throw error;
+      }
+    },
+  };
+}
+
+function configurePython(
+  { executable }: InstalledRuntime,
+  { uv }: Tools,
+  settings: OperatorSettings,
+): BuildJob['installer'] {
+  addPipSettings(settings, executable);
+  if (uv === null) return { name: 'pip', words: [executable, '-I', '-m', 'pip'] };
+  addUvSettings(settings);
+  settings.readOnly.add(uv);
+  return { name: 'uv', words: [uv] };
+}
+
+function configureNpm(
+  { executable }: InstalledRuntime,
+  { npm, nodePrefix }: Tools,
+  settings: OperatorSettings,
+): BuildJob['installer'] {
+  if (npm === null)
+    throw new DependencyError(
+      'npm is not on the PATH of this node: install it and restart the node, or deploy the function with its node_modules',
+    );
+  const directory = join(npm, '../..');
+  addNpmSettings(settings, directory);
+  settings.readOnly.add(directory);
+  if (nodePrefix !== null) {
+    // Otherwise node-gyp downloads the headers, which a registry mirror does not have.
+    settings.variables.npm_package_config_node_gyp_nodedir = nodePrefix;
+    settings.readOnly.add(join(nodePrefix, 'include/node'));
+  }
+  return { name: 'npm', words: [executable, npm] };
+}
+
+/** Skips the shims of version managers, which need the daemon's home directory. */
+async function findTools(searchPath: string, node: string): Promise<Tools> {
+  const directories = searchPath.split(':').filter(isAbsolute);
+  const [uv, npm, header] = await Promise.all([
+    findFirst(
+      directories.map((directory) => join(directory, 'uv')),
+      isUv,
+    ),
+    findFirst(
+      [...directories, dirname(node)].map((directory) => join(directory, 'npm')),
+      async (path) => path.endsWith('/bin/npm-cli.js'),
+    ),
+    realpath(join(node, '../../include/node/node.h')).catch(() => null),
+  ]);
+  return { uv, npm, nodePrefix: header && join(header, '../../..') };
+}
+
+async function findFirst(
+  candidates: readonly string[],
+  accepts: (path: string) => Promise<boolean>,
+): Promise<string | null> {
+  for (const candidate of candidates) {
+    const path = await realpath(candidate).catch(() => null);
+    if (path !== null && (await accepts(path).catch(() => false))) return path;
+  }
+  return null;
+}
+
+async function isUv(path: string): Promise<boolean> {
+  await access(path, constants.X_OK);
+  await using file = await open(path);
+  const { buffer } = await file.read(Buffer.alloc(4));
+  return path.endsWith('/uv') && buffer.toString('latin1') === '\x7fELF';
+}

@@ -1,0 +1,30 @@
+/** What the daemon passes to the build program. */
+import { join } from 'node:path';
+import type { BuildStep } from '../../protocols/schema/function.ts';
+
+/** Paths are as the sandbox sees them. */
+export interface BuildRequest {
+  readonly step: BuildStep;
+  readonly entry: string;
+  readonly codeDirectory: string;
+  readonly workDirectory: string;
+}
+
+/** The only argument of the build program, as JSON. */
+export interface BuildJob extends BuildRequest {
+  readonly interpreter: string;
+  readonly installer: { readonly name: 'uv' | 'pip' | 'npm'; readonly words: readonly [string, ...string[]] };
+  readonly searchPath: string;
+}
+
+export interface InstallerSettings {
+  readonly variables: Record<string, string>;
+  /** Contents by path, relative to the home directory of the build. */
+  readonly files: Record<string, string>;
+}
+
+/** Holds InstallerSettings as JSON. They may contain credentials, which an argument would show to every user. */
+export const SETTINGS_VARIABLE = 'FSCHED_BUILD_SETTINGS';
+
+export const scratchOf = (workDirectory: string): string => join(workDirectory, 'build');
+export const homeOf = (workDirectory: string): string => join(scratchOf(workDirectory), 'home');

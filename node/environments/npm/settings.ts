@@ -1,0 +1,43 @@
+/** The operator's settings for npm. */
+import { join } from 'node:path';
+import type { OperatorSettings } from '../settings.ts';
+
+/** Keys that start with `//` hold the credentials of one registry. */
+const KEYS =
+  /^(?:\/\/.+:\w+|(?:@.+:)?registry|replace-registry-host|(?:https-|no)?proxy|ca(?:\[\]|file)?|cert|key|strict-ssl|fetch-[\w-]+|maxsockets|offline|ignore-scripts|before|min-release-age)$/;
+const FILE_KEYS = /(?:^|:)(?:ca|cert|key)file$/;
+/** Debian keeps npm's own dependencies here, where only Debian's Node looks by itself. */
+const DEBIAN_MODULES = '/usr/share/nodejs';
+
+/** Merges the global npmrc, the user's npmrc and the variables into one user npmrc. Later lines win. */
+export function addNpmSettings(settings: OperatorSettings, npmDirectory: string): void {
+  const { env } = settings;
+  const fromVariables = new Map<string, string>();
+  for (const [name, value] of Object.entries(env)) {
+    const key = /^npm_config_(.+)/i.exec(name)?.[1];
+    if (key && value)
+      fromVariables.set(key.startsWith('//') ? key : key.toLowerCase().replaceAll('_', '-'), value);
+  }
+  const global = fromVariables.get('globalconfig');
+  const prefix = fromVariables.get('prefix') ?? join(npmDirectory, '../../..');
+  const paths = [
+    ...(global ? [global] : ['/etc/npmrc', join(prefix, 'etc/npmrc')]),
+    fromVariables.get('userconfig') ?? '~/.npmrc',
+  ];
+  const expand = (line: string): string =>
+    line.replace(
+      /\$\{(\w+)(\??)\}/g,
+      (text, name: string, optional: string) => env[name] ?? (optional ? '' : text),
+    );
+  const lines = paths.flatMap((path) => settings.read(path).split('\n')).map(expand);
+  for (const [key, value] of fromVariables) lines.push(`${key}=${JSON.stringify(value)}`);
+  const passed = lines.flatMap((line) => {
+    const [, key = '', value = ''] = /^"?([^\s="]+)"?\s*=\s*(.*)$/.exec(line.trim()) ?? [];
+    if (!KEYS.test(key)) return [];
+    return `${key}=${FILE_KEYS.test(key) ? JSON.stringify(settings.file(value.replace(/^["']|["']$/g, ''))) : value}\n`;
+  });
+  settings.files['.npmrc'] = passed.join('');
+  // Without a sandbox, npm would also read the unfiltered global file.
+  settings.variables.npm_config_globalconfig = '/dev/null';
+  if (npmDirectory.startsWith(`${DEBIAN_MODULES}/`)) settings.variables.NODE_PATH = DEBIAN_MODULES;
+}

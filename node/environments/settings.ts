@@ -1,0 +1,88 @@
+/**
+ * Collects the operator's registry, proxy and CA settings for a build. Only listed settings pass. They travel by value,
+ * because the build runs as another user and cannot read the daemon's home directory.
+ */
+import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { decodeText } from '../bundle/text.ts';
+import { orNull } from '../or-null.ts';
+import { DependencyError } from './inputs.ts';
+import type { InstallerSettings } from './job.ts';
+
+const PROXY_VARIABLE = /^(?:https?|all|no)_proxy$/i;
+const FILE_VARIABLES = [
+  'SSL_CERT_FILE',
+  'SSL_CLIENT_CERT',
+  'REQUESTS_CA_BUNDLE',
+  'CURL_CA_BUNDLE',
+  'NODE_EXTRA_CA_CERTS',
+  'GIT_SSL_CAINFO',
+  'NETRC',
+];
+/** A larger file, such as a complete CA bundle, does not fit into a variable and is mounted instead. */
+const MAX_COPIED_BYTES = 16 * 1024;
+
+export class OperatorSettings implements InstallerSettings {
+  readonly variables: Record<string, string> = {};
+  readonly files: Record<string, string> = {};
+  readonly readOnly = new Set<string>();
+  /** The environment of the daemon. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly #buildHome: string;
+  readonly #copies = new Map<string, string>();
+
+  constructor(env: NodeJS.ProcessEnv, buildHome: string) {
+    this.env = env;
+    this.#buildHome = buildHome;
+    for (const [name, value] of Object.entries(env)) {
+      if (!value) continue;
+      if (PROXY_VARIABLE.test(name)) this.variables[name] = value;
+      else if (FILE_VARIABLES.includes(name)) this.variables[name] = this.file(value);
+      else if (name === 'SSL_CERT_DIR')
+        this.variables[name] = value
+          .split(':')
+          .filter(Boolean)
+          .map((path) => this.location(path))
+          .join(':');
+    }
+  }
+
+  /** Reads a configuration file. Returns the empty string if it is absent or the daemon may not read it. */
+  read(path: string): string {
+    try {
+      return decodeText(readFileSync(this.#expand(path)));
+    } catch (error) {
+      const { code = '', message } = error as NodeJS.ErrnoException;
+      if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) return '';
+      throw new DependencyError(`cannot read ${path}: ${message}`);
+    }
+  }
+
+  /** Makes a certificate or credentials file available, and returns its path in the build. */
+  file(path: string): string {
+    const stats = orNull(() => statSync(this.#expand(path)));
+    if (!stats?.isFile() || stats.size > MAX_COPIED_BYTES) return this.location(path);
+    const name = this.#copies.get(path) ?? `settings/${this.#copies.size}`;
+    this.#copies.set(path, name);
+    this.files[name] = this.read(path);
+    return join(this.#buildHome, name);
+  }
+
+  /** Mounts a local path or `file:` URL, and returns how the build names it. Other values are returned unchanged. */
+  location(value: string, base = '.'): string {
+    if (value.startsWith('file:')) {
+      const path = orNull(() => resolve(fileURLToPath(value)));
+      if (path !== null && orNull(() => statSync(path)) !== null) this.readOnly.add(path);
+      return value;
+    }
+    const path =
+      value === '' ? null : orNull(() => realpathSync(resolve(this.#expand(base), this.#expand(value))));
+    if (path !== null) this.readOnly.add(path);
+    return path ?? value;
+  }
+
+  #expand(path: string): string {
+    return path.replace(/^~(?=\/)/, () => this.env.HOME ?? '/nonexistent');
+  }
+}

@@ -1,0 +1,134 @@
+/** The directories of one build step, and the processes that it starts. */
+import { spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  constants,
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { type BuildInputs, DependencyError, type Table } from './inputs.ts';
+import { type BuildJob, homeOf, type InstallerSettings, scratchOf } from './job.ts';
+
+export interface Installer {
+  /** Returns the resolved versions, without credentials or paths of this build. */
+  resolve(): Table;
+  /** Fills the environment directory, given what `resolve` returned on this or another node. */
+  install(resolved: Table): void;
+}
+
+type Words = readonly [string, ...string[]];
+
+const STDERR = 2;
+const FIXED_VARIABLES = {
+  LANG: 'C.UTF-8',
+  NO_COLOR: '1',
+  GIT_TERMINAL_PROMPT: '0',
+  PIP_DISABLE_PIP_VERSION_CHECK: '1',
+  PIP_NO_CACHE_DIR: '1',
+  PIP_NO_INPUT: '1',
+  UV_NO_EDITABLE: '1',
+  UV_NO_PROGRESS: '1',
+  UV_PYTHON_DOWNLOADS: 'never',
+};
+
+export class Workspace {
+  readonly job: BuildJob;
+  readonly settings: InstallerSettings;
+  /** The writable counterpart of the directory that holds the declaration. Installers run in it. */
+  readonly project: string;
+  /** Its content becomes the environment. */
+  readonly environment: string;
+  readonly #sources: string;
+  readonly #variables: NodeJS.ProcessEnv;
+
+  constructor(job: BuildJob, settings: InstallerSettings, projectDirectory: string) {
+    const scratch = scratchOf(job.workDirectory);
+    const [home, temporary, bin] = [homeOf(job.workDirectory), join(scratch, 'tmp'), join(scratch, 'bin')];
+    this.job = job;
+    this.settings = settings;
+    this.#sources = join(scratch, 'function');
+    this.project = join(this.#sources, projectDirectory);
+    this.environment = join(scratch, 'environment');
+    for (const path of [home, temporary, bin, this.project, this.environment])
+      mkdirSync(path, { recursive: true });
+    for (const [name, content] of Object.entries(settings.files))
+      writeFileSync(withParent(join(home, name)), content, { mode: 0o600 });
+    // Install scripts must find the function's Node, not the one that npm came with.
+    symlinkSync(job.step.runtime === 'node' ? job.interpreter : process.execPath, join(bin, 'node'));
+    // The worker finds the stray processes of a run by its FSCHED_ variables.
+    const marks = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => name.startsWith('FSCHED_')),
+    );
+    this.#variables = {
+      ...marks,
+      ...settings.variables,
+      ...FIXED_VARIABLES,
+      HOME: home,
+      TMPDIR: temporary,
+      PATH: `${bin}:${job.searchPath}`,
+    };
+  }
+
+  /** Copies the inputs out of the read-only bundle, because build backends write next to their sources. */
+  stage({ paths, directories }: BuildInputs): void {
+    const { codeDirectory } = this.job;
+    for (const directory of directories) refuseDirectoryLinks(codeDirectory, directory);
+    for (const path of paths) {
+      const copy = withParent(join(this.#sources, path));
+      copyFileSync(join(codeDirectory, path), copy, constants.COPYFILE_FICLONE);
+      chmodSync(copy, statSync(copy).mode | 0o200);
+    }
+  }
+
+  /** All output of the installer goes to standard error. */
+  runInstaller(words: readonly string[], variables: NodeJS.ProcessEnv = {}): void {
+    const { installer } = this.job;
+    this.#spawn(installer.name, [...installer.words, ...words], variables, STDERR);
+  }
+
+  /** Runs a command and returns its standard output. */
+  output(words: Words): string {
+    return this.#spawn(basename(words[0]), words, {}, 'pipe');
+  }
+
+  #spawn(
+    name: string,
+    [program, ...words]: Words,
+    variables: NodeJS.ProcessEnv,
+    output: 'pipe' | number,
+  ): string {
+    const { error, status, signal, stdout } = spawnSync(program, words, {
+      cwd: this.project,
+      env: { ...this.#variables, ...variables },
+      stdio: ['ignore', output, STDERR],
+      encoding: 'utf8',
+    });
+    if (error !== undefined) throw new DependencyError(`cannot run ${name}: ${error.message}`);
+    if (signal !== null) throw new DependencyError(`${name} was killed by ${signal}`);
+    if (status !== 0) throw new DependencyError(`${name} exited with status ${status}`);
+    return stdout;
+  }
+}
+
+function withParent(path: string): string {
+  mkdirSync(dirname(path), { recursive: true });
+  return path;
+}
+
+/** The manifest does not cover files behind such a link, so the package would be built without them. */
+function refuseDirectoryLinks(root: string, directory: string): void {
+  for (const entry of readdirSync(join(root, directory), { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.name === 'node_modules') continue;
+    if (entry.isDirectory()) refuseDirectoryLinks(root, path);
+    else if (entry.isSymbolicLink() && statSync(join(root, path), { throwIfNoEntry: false })?.isDirectory())
+      throw new DependencyError(
+        `${path} in a local package is a link to a directory: replace it with a copy`,
+      );
+  }
+}
