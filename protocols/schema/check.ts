@@ -100,9 +100,12 @@ function variantOf(variants: readonly Shape[], value: unknown): Shape | undefine
   return isObject(value) ? others.find((shape) => bearsTag(shape, value)) : undefined;
 }
 
-/** By the first property of the variant, where its tag stands. */
-function bearsTag({ properties }: Shape, value: Readonly<Record<string, unknown>>): boolean {
-  for (const key in properties) return value[key] === properties[key]?.const;
+/** By the first property of the variant, where its tag stands. A variant without a tag must accept the whole value. */
+function bearsTag(shape: Shape, value: Readonly<Record<string, unknown>>): boolean {
+  for (const key in shape.properties) {
+    const tag = shape.properties[key]?.const;
+    return tag === undefined ? isValid(shape, value) : value[key] === tag;
+  }
   return false;
 }
 
