@@ -24,6 +24,7 @@ const ENTRY_FILE = /^(index|handler|app|main|function|lambda)\.\w+$/;
 const SKIPPED_DIRECTORY =
   /(^|\/)(\.[^/]*|node_modules|(site|dist)-packages|_?vendor|venv|third_party|tests?|__\w+__|__MACOSX)\//;
 const SKIPPED_FILE = /^(\.|test[_-]|conftest\.py$)|_test\.py$|\.(test|spec|config|d)\.\w+$/;
+const OPENFAAS_RESPONSE = /\bcontext\s{0,4}\.(status|headers)\([^;]{0,200}\.succeed\(/;
 const VALID_PATH = new RegExp(PLAIN_PATH);
 const REMEDY = 'name one with --handler FILE:FUNCTION';
 
@@ -112,6 +113,7 @@ async function search(
     paths.length === 1 || (depthOf(file) === topDepth && ENTRY_FILE.test(basename(file)));
   const usual: Handler[] = [];
   const likely: Handler[] = [];
+  const httpHandlers = new Set<string>();
   let unreadable: Detection | null = null;
   let budget = MAX_TOTAL_BYTES;
   for (const file of paths) {
@@ -130,6 +132,7 @@ async function search(
       wantedName === null
         ? candidatesIn(file, source, isEntry(file))
         : { usual: source.names.has(wantedName) ? [wantedName] : [], likely: [] };
+    if (OPENFAAS_RESPONSE.test(source.code)) httpHandlers.add(file);
     usual.push(...found.usual.map((name) => ({ runtime, file, name })));
     likely.push(...found.likely.map((name) => ({ runtime, file, name })));
     await yieldToLoop();
@@ -140,7 +143,13 @@ async function search(
       'AMBIGUOUS',
       `there are several handlers (${list(candidates.map(({ file, name }) => `${file}:${name}`))}): ${REMEDY}`,
     );
-  if (candidates[0] !== undefined) return succeed(candidates[0]);
+  const [only] = candidates;
+  if (only !== undefined && httpHandlers.has(only.file))
+    return refuse(
+      'INVALID',
+      `${only.file} is an OpenFaaS HTTP handler, but a handler gets a JSON event: read event instead of event.body, and return the result instead of calling context.status().succeed()`,
+    );
+  if (only !== undefined) return succeed(only);
   return (
     unreadable ??
     refuse(

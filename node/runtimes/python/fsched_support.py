@@ -16,13 +16,17 @@ MAX_TEXT = 16_384
 RUNTIME_FILES = (os.path.dirname(__file__) + "/", "<frozen importlib")
 
 
-def standard_module(name: str) -> Any:
-    """Imports a module even if the bundle has a file, such as token.py, with the name of one that it needs."""
+def without_bundle(action: Callable[[Any], Any], argument: Any) -> Any:
+    """Keeps a file of the bundle, such as token.py, from replacing a standard module that `action` imports."""
     path, sys.path = sys.path, INTERPRETER_PATH[:]
     try:
-        return __import__(name)
+        return action(argument)
     finally:
         sys.path = path
+
+
+def standard_module(name: str) -> Any:
+    return without_bundle(__import__, name)
 
 
 def configure_logging(logging: Any) -> None:
@@ -73,7 +77,9 @@ def wait_for(awaitable: Awaitable[Any]) -> Any:
 
 
 def format_stack(error: BaseException) -> str:
-    report = standard_module("traceback").TracebackException.from_exception(error)
+    import traceback
+
+    report = traceback.TracebackException.from_exception(error)
     frames = [frame for frame in report.stack if not frame.filename.startswith(RUNTIME_FILES)]
     report.stack[:] = frames[1:] if frames and frames[0].name == "run_until_complete" else frames
     return "".join(report.format()).rstrip()
@@ -91,7 +97,7 @@ def describe(error: BaseException) -> dict[str, str]:
     else:
         try:
             message = str(error)
-            stack = format_stack(error)
+            stack = without_bundle(format_stack, error)
         except Exception:
             pass  # The function's own __str__ failed, or memory is exhausted.
     if isinstance(error, SystemExit):

@@ -77,6 +77,11 @@ describe('handler detection', () => {
     assert.match(await detect({ 'a.py': Buffer.from(`\ufeff${PYTHON}`, 'utf16le') }), /^INVALID.*UTF-16/);
   });
 
+  test('refuses a handler that needs the HTTP objects of OpenFaaS', async () => {
+    const source = 'module.exports = (event, context) => context\n  .status(201)\n  .succeed(event.body)';
+    assert.match(await detect({ 'handler.js': source }), /^INVALID.*OpenFaaS/);
+  });
+
   test('stops at its limits', async () => {
     const many = Object.fromEntries(Array.from({ length: 2001 }, (_, index) => [`m${index}.py`, PYTHON]));
     assert.match(await detect(many), /^AMBIGUOUS.*2000 files/);
