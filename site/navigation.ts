@@ -40,6 +40,7 @@ export const NAVIGATION: readonly Group[] = [
   groupOf('Start', {
     'Quick start': 'README.md',
     Functions: 'docs/functions.md',
+    Handlers: 'docs/handlers.md',
     Questions: 'docs/faq.md',
     'Beside others': 'docs/comparison.md',
   }),
