@@ -16,6 +16,9 @@ export const EXIT = {
   START_FAILED: 13,
   /** A mistake in fsched itself. */
   INTERNAL: 70,
+  /** For the command given to `fsched profile`, as in a shell. */
+  CANNOT_EXECUTE: 126,
+  COMMAND_NOT_FOUND: 127,
   INTERRUPTED: 130,
   TERMINATED: 143,
 } as const;

@@ -1,6 +1,6 @@
 /** What `fsched profile` found out, drawn and in words. */
 
-import { growthOf, type Portrait } from '../predictor/onepass/portrait.ts';
+import { byInputSize, growthOf, type Portrait } from '../predictor/onepass/portrait.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { formatBytes, plural } from './format.ts';
@@ -51,7 +51,7 @@ const stepInWords = ({ toBytes, before, after }: Portrait['steps'][number]): str
 
 function growthPairs(portraits: readonly Portrait[]): Pair[] {
   const growth = (read: (portrait: Portrait) => number): number | null =>
-    growthOf(portraits.map((portrait) => ({ inputSize: portrait.inputSize, value: read(portrait) })));
+    growthOf(portraits.map((portrait) => ({ inputSize: portrait.inputSize ?? 0, value: read(portrait) })));
   const set = growth(({ workingSetBytes }) => workingSetBytes);
   const work = growth(({ instructions }) => instructions);
   if (set === null || work === null) return [];
@@ -59,19 +59,16 @@ function growthPairs(portraits: readonly Portrait[]): Pair[] {
 }
 
 const tableOf = (portraits: readonly Portrait[]): readonly string[] =>
-  formatTable(
-    portraits.toSorted((a, b) => a.inputSize - b.inputSize),
-    [
-      { title: 'SIZE', value: ({ inputSize }) => String(inputSize), align: 'right' },
-      { title: 'WORKING SET', value: ({ workingSetBytes }) => formatBytes(workingSetBytes), align: 'right' },
-      { title: 'MEMORY', value: ({ touchedBytes }) => formatBytes(touchedBytes), align: 'right' },
-      {
-        title: 'INSTRUCTIONS',
-        value: ({ instructions }) => `${(instructions / 1e6).toFixed(1)} M`,
-        align: 'right',
-      },
-      { title: 'WAYS', value: ({ neededWays }) => String(neededWays), align: 'right' },
-    ],
-  );
+  formatTable(portraits.toSorted(byInputSize), [
+    { title: 'SIZE', value: ({ inputSize }) => String(inputSize), align: 'right' },
+    { title: 'WORKING SET', value: ({ workingSetBytes }) => formatBytes(workingSetBytes), align: 'right' },
+    { title: 'MEMORY', value: ({ touchedBytes }) => formatBytes(touchedBytes), align: 'right' },
+    {
+      title: 'INSTRUCTIONS',
+      value: ({ instructions }) => `${(instructions / 1e6).toFixed(1)} M`,
+      align: 'right',
+    },
+    { title: 'WAYS', value: ({ neededWays }) => String(neededWays), align: 'right' },
+  ]);
 
 const times = (factor: number): string => `${factor.toFixed(factor < 10 ? 2 : 0)} x`;

@@ -1,34 +1,41 @@
-import { access, writeFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { isAbsolute, join, resolve } from 'node:path';
+import { access, constants as modes, stat, writeFile } from 'node:fs/promises';
+import { constants, homedir } from 'node:os';
+import { dirname, isAbsolute, join } from 'node:path';
 import type { Command } from 'commander';
 import type { Environment } from '../../node/config/config.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
 import { searchPathOf } from '../../node/search-path.ts';
-import { resolveProgram, splitCommand } from '../../node/worker/command.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
-import { executeOnce } from '../../predictor/onepass/execute.ts';
-import { type Portrait, portraitOf } from '../../predictor/onepass/portrait.ts';
+import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/portrait.ts';
 import { profileSvg } from '../../predictor/onepass/profile-svg.ts';
 import { findOnePass, type OnePassTool } from '../../predictor/onepass/tool.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
+import { printable, printableJson } from '../../protocols/schema/text.ts';
 import { wholeNumber } from '../api-command.ts';
-import { CliError, EXIT, messageOf } from '../exit-codes.ts';
-import { note, show, showProgress } from '../output.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+import { note } from '../output.ts';
 import { describePortraits } from '../portrait-view.ts';
-import { onInterrupt } from '../signals.ts';
+import { execute } from '../profile-execution.ts';
+import { type Invocation, parseInvocation, SEPARATOR_HINT } from '../profile-invocation.ts';
 
 const MORE = `
-Runs COMMAND FILE SIZE once under valgrind, 30 to 100 times slower than alone,
-and says how much cache it needs: with any size of cache, and with the ways of this
-machine. No node is asked, and nothing is kept. A program that needs no other to
-run it is both COMMAND and FILE. For example:
-  fsched profile python3 sort.py 100000 --sizes 25000,50000 --svg sort.svg
-  fsched profile ./sort ./sort 100000`;
+Runs COMMAND under valgrind, 30 to 100 times slower than usual, and reports how
+much cache it needs. No node is required. As with time(1), the command keeps
+your directory, environment and standard streams, the report goes to standard
+error, and the exit status is the command's (126: not executable, 127: not
+found, 128+N: signal N).
+  fsched profile -- gzip -9 < data > data.gz
+  fsched profile --json -o report.json -- python3 -c 'sorted(range(10**5))'
+  fsched profile --sizes 25000,50000 -- ./sort -n {size}
+
+Three operands without -- are COMMAND FILE SIZE, as a node runs a task. The
+program's output is discarded and the report goes to standard output.
+  fsched profile python3 sort.py 100000 --sizes 25000,50000 --svg sort.svg`;
 
 interface Flags {
   readonly sizes?: readonly number[];
+  readonly output?: string;
   readonly svg?: string;
   readonly llcGeometry?: string;
   readonly json?: boolean;
@@ -36,71 +43,74 @@ interface Flags {
 
 export function registerProfile(program: Command, environment: Environment): void {
   program
-    .command('profile <command> <file> <size>')
+    .command('profile <command...>')
+    .usage('[options] -- <command...>')
+    .showHelpAfterError(`(${SEPARATOR_HINT})`)
     .description('run a program here, once, and draw how much cache it needs')
     .option(
       '--sizes <sizes>',
-      'further input sizes, such as 1000,2000: what it needs more for more',
+      'run once for each size, such as 1000,2000, in place of {size} or SIZE',
       (list) => list.split(',').map((size) => wholeNumber('--sizes', size)),
     )
+    .option('-o, --output <file>', 'write the report to this file')
     .option('--svg <file>', 'draw it into this file as well')
     .option('--llc-geometry <geometry>', "ways and their size, such as 16x2MiB (default: this machine's)")
     .option('--json', 'print JSON')
     .addHelpText('after', MORE)
-    .action((command: string, file: string, size: string, flags: Flags) =>
-      profile({ command, file, size }, flags, environment),
-    );
+    .action(async (operands: string[], flags: Flags) => {
+      const args = { operands, raw: process.argv, sizes: flags.sizes ?? [] };
+      await profile(await parseInvocation(args, environment), flags, environment);
+    });
 }
 
-async function profile(
-  { command, file, size }: { readonly command: string; readonly file: string; readonly size: string },
-  flags: Flags,
-  environment: Environment,
-): Promise<void> {
-  const sizes = [...new Set([wholeNumber('SIZE', size), ...(flags.sizes ?? [])])];
-  const words = await wordsOf(command, file, environment);
+async function profile(invocation: Invocation, flags: Flags, environment: Environment): Promise<void> {
+  const { attached, runs } = invocation;
+  for (const path of [flags.output, flags.svg]) if (path !== undefined) await checkWritable(path);
   const cache = await cacheOf(flags);
   const tool = await toolOf(environment);
   const portraits: Portrait[] = [];
-  const interrupted = new AbortController();
-  const forget = onInterrupt(() => interrupted.abort());
-  try {
-    for (const inputSize of sizes) {
-      const program = [...words, String(inputSize)];
-      const done = showProgress(() => `${program.slice(-2).join(' ')} under valgrind`);
-      const run = executeOnce(tool, program, { environment, signal: interrupted.signal });
-      const outcome = await run.finally(done);
-      if (!outcome.ok) throw new CliError(EXIT.FAILED, `${file} with ${inputSize}: ${outcome.error}`);
-      const { processes, ending, said } = outcome.value;
-      if (ending !== 0) {
-        const reason = said.trim().split('\n').at(-1) || 'it said nothing';
-        note(`${file} with ${inputSize} ended with ${ending} (${reason}); this is what it did until then`);
-        process.exitCode = EXIT.FAILED;
-      }
-      portraits.push(portraitOf(inputSize, processes, cache));
+  for (const { inputSize, argv, label } of runs) {
+    const { processes, ending, said, interrupted } = await execute(tool, argv, {
+      attached,
+      label,
+      environment,
+    });
+    const status = typeof ending === 'number' ? ending : 128 + constants.signals[ending];
+    if (status !== 0) process.exitCode = attached ? status : EXIT.FAILED;
+    if (!processes.ok) {
+      if (!attached || status === 0) throw new CliError(EXIT.FAILED, `${label}: ${processes.error}`);
+      note(`${label} ended with ${ending} and has no profile: ${processes.error}`);
+      break;
     }
-  } catch (cause) {
-    if (!interrupted.signal.aborted) throw cause;
-    throw new CliError(EXIT.INTERRUPTED, 'interrupted: the program was ended', { cause });
-  } finally {
-    forget();
+    if (status !== 0) {
+      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || 'it said nothing'})`;
+      note(`${label} ended with ${ending}${reason}; this is what it did until then`);
+    }
+    portraits.push(portraitOf(inputSize, processes.value, cache));
+    if (interrupted) break;
   }
-  const title = command === file ? file : `${command} ${file}`;
-  const ascending = portraits.toSorted((a, b) => a.inputSize - b.inputSize);
-  if (flags.svg !== undefined) await writeSvg(flags.svg, profileSvg({ title, cache, portraits: ascending }));
-  show(flags, { command, file, cache, sizes: portraits }, () => describePortraits(portraits, cache));
+  if (portraits.length > 0) await report(invocation, portraits, cache, flags);
 }
 
-async function wordsOf(command: string, file: string, environment: Environment): Promise<string[]> {
-  const words = splitCommand(command);
-  if (!words.ok) throw new CliError(EXIT.USAGE, words.error.message);
-  const [name = '', ...args] = words.value;
-  const found = await resolveProgram(name, searchPathOf(environment), process.cwd());
-  if (!found.ok) throw new CliError(EXIT.USAGE, found.error.message);
-  await access(file).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, `${file} can't be read`, cause);
-  });
-  return [found.value, ...args, resolve(file)];
+async function report(
+  { attached, title, subject }: Invocation,
+  portraits: readonly Portrait[],
+  cache: CacheGeometry,
+  flags: Flags,
+): Promise<void> {
+  const text = flags.json
+    ? printableJson(JSON.stringify({ ...subject, cache, sizes: portraits }, null, 2))
+    : describePortraits(portraits, cache)
+        .map((line) => printable(line))
+        .join('\n');
+  if (flags.svg !== undefined)
+    await save(
+      flags.svg,
+      profileSvg({ title: printable(title), cache, portraits: portraits.toSorted(byInputSize) }),
+    );
+  if (flags.output !== undefined) await save(flags.output, `${text}\n`);
+  else if (attached) process.stderr.write(`\n${text}\n`);
+  else process.stdout.write(`${text}\n`);
 }
 
 async function cacheOf({ llcGeometry }: Flags): Promise<CacheGeometry> {
@@ -127,8 +137,17 @@ async function toolOf(environment: Environment): Promise<OnePassTool> {
   return tool.value;
 }
 
-async function writeSvg(path: string, svg: string): Promise<void> {
-  await writeFile(path, svg).catch((error: unknown) => {
-    throw new CliError(EXIT.USAGE, `${path} can't be written: ${messageOf(error)}`);
-  });
+const unwritable =
+  (path: string) =>
+  (cause: unknown): never => {
+    throw CliError.because(EXIT.USAGE, `${path} can't be written`, cause);
+  };
+
+/** A profile can take minutes, so a bad path is reported before the command runs. */
+async function checkWritable(path: string): Promise<void> {
+  const existing = await stat(path).catch(() => null);
+  if (existing?.isDirectory()) unwritable(path)('it is a directory');
+  await access(existing === null ? dirname(path) : path, modes.W_OK).catch(unwritable(path));
 }
+
+const save = (path: string, text: string): Promise<void> => writeFile(path, text).catch(unwritable(path));

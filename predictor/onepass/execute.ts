@@ -1,9 +1,9 @@
 /** Runs a program once under the tool `onepass`, as who calls it, and reads what that tells. */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheGeometry } from '../types.ts';
 import { type ProcessCounts, readCounts } from './counts.ts';
 import { type OnePassTool, onePassWords, verbatim } from './tool.ts';
@@ -13,14 +13,14 @@ const COUNTS_FD = 3;
 const KEPT_BYTES = 2000;
 
 export interface Execution {
-  readonly processes: readonly ProcessCounts[];
+  /** The counts of each process, or why there are none. */
+  readonly processes: Outcome<readonly ProcessCounts[], string>;
   /** Exit status, or the signal that ended it. */
-  readonly ending: number | string;
-  /** The end of its standard error. */
+  readonly ending: number | NodeJS.Signals;
+  /** The end of its standard error; empty if it was attached. */
   readonly said: string;
 }
 
-/** @returns or a sentence that says why nothing was counted */
 export async function executeOnce(
   tool: OnePassTool,
   words: readonly string[],
@@ -28,9 +28,13 @@ export async function executeOnce(
     /** As of `OnePassOptions`. */
     readonly stacks?: readonly CacheGeometry[];
     readonly environment: Readonly<Record<string, string | undefined>>;
-    readonly signal: AbortSignal;
+    /** Whether the program inherits the standard streams. */
+    readonly attached?: boolean;
+    /** Kills the program. */
+    readonly signal?: AbortSignal;
+    readonly onSpawn?: (child: ChildProcess) => void;
   },
-): Promise<Outcome<Execution, string>> {
+): Promise<Execution> {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-profile-'));
   try {
     const path = join(folder, 'counts');
@@ -43,21 +47,24 @@ export async function executeOnce(
     });
     const child = spawn(valgrind, [...args, ...words], {
       env: { ...options.environment, VALGRIND_LIB: tool.folder },
-      stdio: ['ignore', 'ignore', 'pipe', counts.fd],
+      stdio: options.attached
+        ? ['inherit', 'inherit', 'inherit', counts.fd]
+        : ['ignore', 'ignore', 'pipe', counts.fd],
       signal: options.signal,
       killSignal: 'SIGKILL',
     });
+    options.onSpawn?.(child);
     let said = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       said = (said + text).slice(-KEPT_BYTES);
     });
-    const ending = await new Promise<number | string>((resolve, reject) => {
+    const ending = await new Promise<Execution['ending']>((resolve, reject) => {
       child.once('error', reject);
-      child.once('close', (code, killer) => resolve(code ?? killer ?? 'nothing'));
+      child.once('close', (code, killer) => resolve(code ?? killer ?? 1));
     });
     await using told = await open(path);
     const processes = await readCounts(told.readLines());
-    return processes.ok ? succeed({ processes: processes.value, ending, said }) : fail(processes.error);
+    return { processes, ending, said };
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

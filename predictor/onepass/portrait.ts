@@ -29,7 +29,8 @@ export interface Step {
 }
 
 export interface Portrait {
-  readonly inputSize: number;
+  /** Null for a command that was given no size. */
+  readonly inputSize: number | null;
   /** Null: it was one process. */
   readonly processes: ProcessCensus | null;
   readonly instructions: number;
@@ -56,7 +57,11 @@ const summaryOf = (counts: ProcessCounts) => ({
 const cycles = (all: readonly ProcessCounts[], missesOf: (counts: ProcessCounts) => number): number =>
   estimate(all.map((counts) => ({ ...summaryOf(counts), llMisses: missesOf(counts) }))).counts.cycles;
 
-export function portraitOf(inputSize: number, all: readonly ProcessCounts[], cache: CacheGeometry): Portrait {
+export function portraitOf(
+  inputSize: number | null,
+  all: readonly ProcessCounts[],
+  cache: CacheGeometry,
+): Portrait {
   const best = cycles(all, (counts) => missesOfSize(counts, Number.POSITIVE_INFINITY));
   const touchedBytes = all.reduce((sum, { lines }) => sum + lines * LINE_BYTES, 0);
   const largest = Math.max(2 * touchedBytes, cache.ways * cache.wayBytes);
@@ -81,6 +86,8 @@ export function portraitOf(inputSize: number, all: readonly ProcessCounts[], cac
     neededWays: ways.findIndex((slowdown) => slowdown <= ALLOWED) + 1,
   };
 }
+
+export const byInputSize = (a: Portrait, b: Portrait): number => (a.inputSize ?? 0) - (b.inputSize ?? 0);
 
 /** Those that buckets of distances tell apart. */
 function sizesUpTo(largest: number): number[] {

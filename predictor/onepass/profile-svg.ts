@@ -61,6 +61,7 @@ export function profileSvg({ title, cache, portraits }: ProfilePicture): string 
       return `<path class="size${i % COLOURS.length}" d="M${points.join('L')}"/>`;
     }),
     ...portraits.map(({ inputSize }, i) => {
+      if (inputSize === null) return '';
       const [left, line] = [PLOT.left + (i % 4) * 160, below + 44 + Math.floor(i / 4) * 18];
       return `<path class="size${i % COLOURS.length}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">size ${inputSize}</text>`;
     }),

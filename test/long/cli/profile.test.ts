@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { compile, missingTools, PROGRAMS } from '../../support/c-programs.ts';
 import { Bundle } from './run-cli.ts';
@@ -72,4 +74,86 @@ describe('fsched profile', { skip: missingTools() }, () => {
       assert.match(stderr, said);
     }
   });
+
+  const argvOf = (args: readonly string[]) => [
+    bundle.program,
+    'profile',
+    '--llc-geometry',
+    '16x128KiB',
+    ...args,
+  ];
+  const caller = () => ({ cwd: folder, env: { PATH: process.env.PATH, HOME: folder, GREETING: 'hello' } });
+  const attached = (args: readonly string[], input = '') =>
+    spawnSync(process.execPath, argvOf(args), { ...caller(), input, encoding: 'utf8' });
+
+  test('passes arguments, streams, directory, environment and exit status through', async () => {
+    await writeFile(join(folder, 'relative.txt'), 'file\n');
+    const script = 'cat relative.txt -; printf "[%s]" "$GREETING" "$@"; echo warning >&2; exit 42';
+    const { status, stdout, stderr } = attached(
+      ['--', 'sh', '-c', script, 'sh', '--json', '--version', '--', '', '$a *', '{size}'],
+      'input\n',
+    );
+    assert.deepEqual([status, stdout], [42, 'file\ninput\n[hello][--json][--version][--][][$a *][{size}]']);
+    assert.match(stderr, /^warning\n.*\nworking set /s);
+  });
+
+  test('reads three words after --, or another number of words without it, as a command', () => {
+    assert.equal(attached(['--', 'echo', 'a', '5']).stdout, 'a 5\n');
+    const { status, stdout, stderr } = attached(['--json', 'echo', 'a']);
+    const { argv, sizes } = JSON.parse(stderr);
+    assert.deepEqual([status, stdout, argv, sizes[0].inputSize], [0, 'a\n', ['echo', 'a'], null]);
+  });
+
+  test('substitutes each size and writes the report to a file', async () => {
+    const program = compile(PROGRAMS.sweep, folder);
+    const { status, stderr } = attached([
+      '--json',
+      '-o',
+      'report.json',
+      '--sizes',
+      '350,700',
+      '--',
+      program,
+      'unused',
+      '{size}',
+    ]);
+    assert.deepEqual([status, stderr], [0, '']);
+    const [small, large] = JSON.parse(await readFile(join(folder, 'report.json'), 'utf8')).sizes;
+    assert.equal(Math.round(large.workingSetBytes / small.workingSetBytes), 2);
+  });
+
+  test('rejects a bad command line before it runs anything', async () => {
+    await writeFile(join(folder, 'plain'), 'echo ran\n');
+    await writeFile(join(folder, 'setuid'), '', { mode: 0o4700 });
+    for (const [args, code, message] of [
+      [['--', 'no-such-program'], 127, /not found/],
+      [['--', './plain'], 126, /not executable/],
+      [['--', './setuid'], 126, /cannot run the setuid/],
+      [['--'], 2, /missing required argument/],
+      [['sh', '-c', 'echo ran'], 2, /put -- before/],
+      [['echo', '--json'], 2, /put -- before/],
+      [['--sizes', '1,2', '--', 'echo'], 2, /needs \{size\}/],
+      [['-o', 'missing/report', '--', 'echo'], 2, /can't be written/],
+    ] as const) {
+      const { status, stdout, stderr } = attached(args);
+      assert.deepEqual([status, stdout], [code, ''], stderr);
+      assert.match(stderr, message);
+    }
+  });
+
+  for (const [signal, target, status] of [
+    ['SIGINT', 'process group', 130],
+    ['SIGTERM', 'process', 143],
+  ] as const)
+    test(`still reports after ${signal} to its ${target}`, async () => {
+      const child = spawn(process.execPath, argvOf(['--', 'cat']), { ...caller(), detached: true });
+      const ended = Promise.all([once(child, 'exit'), text(child.stderr)]);
+      child.stdin.write('ready\n');
+      await Promise.race([once(child.stdout, 'data'), ended]);
+      assert.ok(child.pid);
+      process.kill(target === 'process' ? child.pid : -child.pid, signal);
+      const [[code], report] = await ended;
+      assert.equal(code, status);
+      assert.match(report, /^working set /m);
+    });
 });

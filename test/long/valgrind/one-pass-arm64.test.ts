@@ -26,9 +26,9 @@ test("valgrind's tool for arm64 counts what a program there misses", {
       environment: { PATH: process.env.PATH },
       signal: new AbortController().signal,
     });
-    assert.ok(outcome.ok, outcome.ok ? '' : outcome.error);
-    const [counts, ...others] = outcome.value.processes;
-    assert.ok(counts !== undefined && others.length === 0, outcome.value.said);
+    assert.ok(outcome.processes.ok, outcome.processes.ok ? '' : outcome.processes.error);
+    const [counts, ...others] = outcome.processes.value;
+    assert.ok(counts !== undefined && others.length === 0, outcome.said);
     const [large, small] = [2048, 512].map((kib) => missesOfSize(counts, kib * KIB) / (700 * 16));
     // Twelve rounds; to clear the memory may be one more.
     assert.ok((large ?? 9) < 1.2 && (small ?? 0) > 11.5 && (small ?? 0) < 13.5, `${large} ${small}`);

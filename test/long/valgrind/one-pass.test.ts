@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { findValgrind } from '../../../node/worker/profilers/valgrind.ts';
 import { estimate, L1_CACHE, parseSummary } from '../../../predictor/cachegrind.ts';
 import { missesOfSize, type ProcessCounts, simulatedMisses } from '../../../predictor/onepass/counts.ts';
-import { type Execution, executeOnce } from '../../../predictor/onepass/execute.ts';
+import { executeOnce } from '../../../predictor/onepass/execute.ts';
 import { findOnePass, type OnePassTool } from '../../../predictor/onepass/tool.ts';
 import { compile, missingTools, PROGRAMS } from '../../support/c-programs.ts';
 
@@ -34,11 +34,11 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
   });
   after(() => rm(folder, { recursive: true }));
 
-  async function execute(words: readonly string[], stacks = [GEOMETRY]): Promise<Execution> {
+  async function execute(words: readonly string[], stacks = [GEOMETRY]) {
     const signal = new AbortController().signal;
     const outcome = await executeOnce(tool, words, { stacks, environment, signal });
-    assert.ok(outcome.ok, outcome.ok ? '' : outcome.error);
-    return outcome.value;
+    assert.ok(outcome.processes.ok, outcome.processes.ok ? '' : outcome.processes.error);
+    return { ...outcome, processes: outcome.processes.value };
   }
 
   const secondsOf = (all: readonly ProcessCounts[], ways: number): number =>
