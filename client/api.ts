@@ -93,6 +93,8 @@ export type Cluster = {
   /** Raft term. */
   term: number;
   master: string | null;
+  /** Rises once all members support a higher level, and never falls. */
+  feature_level: number;
   voters: Array<string>;
   learners: Array<string>;
   commit_index: number;
@@ -534,6 +536,7 @@ export type ListedWorker = {
   free_memory_bytes: number | null;
   enforcement: "enforced" | "emulated" | "unenforced" | null;
   takes_runs: boolean | null;
+  feature_level: number | null;
   load: number | null;
   /** By what a benchmark can be measured there, the best first. A newer node may have others. */
   profilers: Array<string>;
@@ -1436,6 +1439,7 @@ export type Worker = {
   free_memory_bytes: number | null;
   enforcement: "enforced" | "emulated" | "unenforced" | null;
   takes_runs: boolean | null;
+  feature_level: number | null;
   load: number | null;
   /** By what a benchmark can be measured there, the best first. A newer node may have others. */
   profilers: Array<string>;

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Cluster, HealthAnswer } from '../../client/index.ts';
+import { BASE_LEVEL } from '../../protocols/schema/features.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';
@@ -52,6 +53,7 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
   return [
     ['master', master === undefined ? (cluster.master ?? 'none now') : `${master.name} (${master.host})`],
     ['term', `${cluster.term}, ${cluster.commit_index} entries committed`],
+    ['features', describeLevel(cluster)],
     ['health', [cluster.health.state, ...cluster.health.reasons].join('; ')],
     [
       'members',
@@ -60,4 +62,12 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
     ['ways', `${sum((member) => member.free_ways)} of ${sum((member) => member.ways)} free (${enforcement})`],
     ['runs', `${cluster.running} running, ${cluster.queued} queued`],
   ];
+}
+
+/** A level 1 build reports no levels. */
+function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster): string {
+  const next = Math.max(level, ...members.map((member) => member.feature_level ?? level));
+  const behind = members.filter((member) => !member.alive || (member.feature_level ?? level) < next);
+  if (next === level || behind.length === 0) return `level ${level}`;
+  return `level ${level}; for level ${next}, upgrade or start ${behind.map(({ name }) => name).join(', ')}`;
 }

@@ -5,7 +5,6 @@
  */
 
 import { isPlaced, type Run } from '../../protocols/schema/run.ts';
-import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Cancel, Clock, Logger, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -20,7 +19,6 @@ const AT_ONCE = 8;
 
 export interface StragglersDependencies {
   readonly tables: Pick<Tables, 'members' | 'activeRuns' | 'runTimes' | 'profiles'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
   readonly scheduler: Pick<Scheduler, 'race'>;
   readonly vault: Pick<Vault, 'open' | 'seal'>;
   readonly clock: Clock;

@@ -45,6 +45,7 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
   ];
   return {
     clusterId: clusterId(),
+    featureLevel: tables.featureLevel,
     consensus: status,
     members,
     versions: tables.versions(),

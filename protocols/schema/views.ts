@@ -1,4 +1,5 @@
 /** What a node tells of itself and of its cluster, to people: over REST, and by `fsched inspect`. */
+
 import Type from 'typebox';
 import { HeldAttempt } from './attempt.ts';
 import {
@@ -9,6 +10,7 @@ import {
   RunShare,
   TableVersions,
 } from './capacity.ts';
+import { FeatureLevel } from './features.ts';
 import {
   amount,
   ClusterId,
@@ -39,6 +41,7 @@ export type DomainView = Value<typeof DomainView>;
 
 export const CapacityView = Type.Object({
   ...machine,
+  featureLevel: Type.Optional(FeatureLevel),
   labels: Type.Optional(NodeLabels),
   domains: listOf(DomainView, MAX_DOMAINS),
 });
@@ -81,6 +84,8 @@ export type ConsensusView = Value<typeof ConsensusView>;
 
 export const ClusterView = Type.Object({
   clusterId: nullable(ClusterId),
+  /** Absent in the view of a level 1 build. */
+  featureLevel: Type.Optional(FeatureLevel),
   consensus: ConsensusView,
   members: listOf(MemberView, MAX_MEMBERS),
   versions: TableVersions,

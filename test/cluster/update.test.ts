@@ -2,17 +2,38 @@
  * A cluster that is updated one node after the other, as docs/operations.md has it. It needs the program of an older
  * version, which there is where somebody built one:
  *
- *     git worktree add ../older COMMIT && ln -s "$PWD/node_modules" ../older/
+ *     git worktree add ../older 6155459 && ln -s "$PWD/node_modules" ../older/
  *     (cd ../older && node cli/bin/build.mjs)
  *     FSCHED_OLDER=$PWD/../older/dist/fsched.js node --import tsx --test test/cluster/update.test.ts
  */
+
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, rename, rm } from 'node:fs/promises';
 import { test } from 'node:test';
-import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
+import { BUNDLE, DaemonProcess, TestCluster } from '../support/daemon-process.ts';
+import { eventually } from '../support/eventually.ts';
 import { SQUARES } from './programs.ts';
+import { runAsTenant } from './tenant-run.ts';
 
 const older = process.env.FSCHED_OLDER ?? '';
 const skip = older === '' && 'FSCHED_OLDER names no older version';
+
+const untilLevel2 = (node: DaemonProcess) =>
+  eventually('feature level 2', async () => (await node.get('/cluster')).json.feature_level === 2);
+
+function startWith(node: DaemonProcess, bundle: string): Promise<DaemonProcess> {
+  node.bundle = bundle;
+  return node.start();
+}
+
+/** Adds a node of this build, whichever build the cluster was created with. */
+function addCurrent(cluster: TestCluster, flags: readonly string[]): Promise<DaemonProcess> {
+  const all = [...cluster.flags, '--token-file', cluster.tokenFile, ...flags];
+  const node = new DaemonProcess(`node-${cluster.nodes.length + 1}`, cluster.nextDataDir, all);
+  cluster.nodes.push(node);
+  return node.start();
+}
 
 test('nodes are updated one after the other, the master last, and the cluster goes on', {
   skip,
@@ -31,13 +52,79 @@ test('nodes are updated one after the other, the master last, and the cluster go
   const master = await cluster.master();
   for (const node of [...cluster.nodes.filter((each) => each !== master), master]) {
     assert.equal(await node.kill('SIGTERM'), 0);
-    node.bundle = BUNDLE;
-    await node.start();
+    await startWith(node, BUNDLE);
     await cluster.master();
     // By whichever version leads, on whichever has room, and told by all.
     for (const each of cluster.nodes) await run(each);
+    await runAsTenant(node);
+    runs += 1;
     await cluster.untilTablesAreEqual();
   }
   const { json } = await cluster.first.get('/runs');
   assert.equal(json.runs.length, runs);
+
+  await untilLevel2(master);
+  await cluster.untilTablesAreEqual();
+  const outdated = await cluster.join();
+  await eventually('the old build to be refused', async () =>
+    outdated.logs.includes('the cluster is at level 2'),
+  );
+  assert.equal((await master.get('/cluster')).json.members.length, 3);
+  await outdated.kill('SIGKILL');
+
+  await master.kill('SIGTERM');
+  await assert.rejects(startWith(master, older), /not a log of this version of fsched.*feature level 2/);
+  await startWith(master, BUNDLE);
+  await cluster.untilTablesAreEqual();
+});
+
+test('new nodes join an old cluster, which stays at level 1 while an old member is down', {
+  skip,
+}, async () => {
+  await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
+  const { first } = cluster;
+  await addCurrent(cluster, ['--join', first.meshTarget]);
+  // This one founds its own cluster at level 2, and gives that up when it is invited.
+  const invited = await addCurrent(cluster, []);
+  assert.equal((await first.post('/cluster/worker/add', { host: invited.meshTarget })).status, 200);
+  await cluster.untilVoters(3);
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
+  await Promise.all(cluster.nodes.slice(1).map((node) => node.start()));
+  const master = await cluster.master();
+  for (let round = 0; round < 3; round += 1) await runAsTenant(master);
+  const status = execFileSync(process.execPath, [BUNDLE, 'status'], {
+    env: master.environment,
+    encoding: 'utf8',
+  });
+  assert.match(status, /level 1; for level 2, upgrade or start node-1/);
+
+  // The old build reads the snapshots of the new one, both from a peer and after a rollback.
+  await first.start();
+  await cluster.untilTablesAreEqual();
+  await invited.kill('SIGTERM');
+  await startWith(invited, older);
+  await cluster.untilTablesAreEqual();
+});
+
+test('a member that is rolled back with its old data directory is isolated', { skip }, async () => {
+  await using cluster = await TestCluster.of(2, [], older);
+  const [master, member] = [await cluster.master(), await cluster.follower()];
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
+  const saved = `${member.dataDir}.saved`;
+  await cp(member.dataDir, saved, { recursive: true, filter: (path) => !path.endsWith('/work') });
+  await Promise.all(cluster.nodes.map((node) => startWith(node, BUNDLE)));
+  await untilLevel2(master);
+  await member.kill('SIGTERM');
+  await rm(member.dataDir, { recursive: true });
+  await rename(saved, member.dataDir);
+  await startWith(member, older);
+  await eventually('the member to be reported', async () => {
+    const { troubles, takes_runs } = (await master.get('/cluster')).json.members[1];
+    return takes_runs === false && /upgrade fsched/.test(troubles.join());
+  });
+  await eventually(
+    'the member to lose its master',
+    async () => (await member.inspect()).cluster.consensus.leader === null,
+  );
+  await runAsTenant(master);
 });

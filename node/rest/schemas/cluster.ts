@@ -1,6 +1,8 @@
 /** The cluster and its workers as JSON. */
+
 import Type, { type Static } from 'typebox';
 import { machine, TableVersions } from '../../../protocols/schema/capacity.ts';
+import { advertisedLevel } from '../../../protocols/schema/features.ts';
 import { LogLevel, NodeId, nullable, Term } from '../../../protocols/schema/fields.ts';
 import { Member } from '../../../protocols/schema/member.ts';
 import { PLAIN_WORD } from '../../../protocols/schema/text.ts';
@@ -65,6 +67,7 @@ const Worker = named('Worker', {
   ...jsonProperties({ role, host, alive, drained, runs, lag }),
   last_heard_seconds: nullable(Type.Number({ description: 'Seconds since it was last heard.' })),
   ...jsonProperties(nullableProperties(machineProperties)),
+  feature_level: nullable(Type.Integer({ description: 'The highest feature level that the node supports.' })),
   load: jsonOf(nullable(load1)),
   profilers: jsonOf(profilers),
   troubles: jsonOf(troubles),
@@ -113,6 +116,7 @@ export function presentWorker(view: MemberView): WorkerJson {
     lag,
     last_heard_seconds: lastHeardMs === null ? null : Math.round(lastHeardMs) / 1000,
     ...toJson(machine),
+    feature_level: capacity === null ? null : advertisedLevel(capacity),
     load: load1,
     profilers: [...profilers],
     troubles: [...troubles],
@@ -138,6 +142,7 @@ const workerExample: WorkerJson = {
   last_heard_seconds: 0,
   joined_at: '2025-01-31T12:00:00.000Z',
   version: '0.1.0',
+  feature_level: 2,
   cpus: 2,
   cpu_model: 'Example CPU',
   memory_bytes: 8589934592,
@@ -261,6 +266,9 @@ export const Cluster = Type.Object(
     cluster_id: Type.String(),
     term: jsonOf(Term),
     master: jsonOf(nullable(NodeId)),
+    feature_level: Type.Integer({
+      description: 'Rises once all members support a higher level, and never falls.',
+    }),
     voters: Type.Array(Type.String()),
     learners: Type.Array(Type.String()),
     ...jsonProperties({ commitIndex, appliedIndex, lastIndex }),
@@ -277,6 +285,7 @@ export const Cluster = Type.Object(
         master: '12D3KooWExample',
         voters: ['12D3KooWExample'],
         learners: [],
+        feature_level: 2,
         commit_index: 42,
         applied_index: 42,
         last_index: 42,
@@ -298,6 +307,7 @@ export function presentCluster(view: ClusterView): ClusterJson {
     cluster_id: view.clusterId ?? '',
     term,
     master: leader,
+    feature_level: advertisedLevel(view),
     ...toJson(configuration),
     ...toJson({ commitIndex, appliedIndex, lastIndex, health, versions, queued, running }),
     members: view.members.map(presentWorker),

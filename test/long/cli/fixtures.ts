@@ -50,6 +50,7 @@ const worker: Worker = {
   joined_at: '2025-01-31T12:00:00.000Z',
   version: '0.1.0',
   cpus: 2,
+  feature_level: 2,
   cpu_model: 'Example CPU',
   memory_bytes: 8 * 1024 ** 3,
   free_memory_bytes: 4 * 1024 ** 3,
@@ -114,6 +115,7 @@ export const cluster: Cluster = {
   commit_index: 42,
   applied_index: 42,
   last_index: 42,
+  feature_level: 2,
   members: [
     worker,
     { ...worker, id: `${PEER}2`, name: 'beta', role: 'voter', alive: false, llc: [], load: null },

@@ -325,3 +325,22 @@ test('the founding token goes with who founded the cluster, and with members of 
   assert.equal(tables.tokens.join(tokenId(TOKEN))?.revokedAtMs, 9);
   assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER))), 'REVOKED');
 });
+
+test('a node below the feature level is refused, even if the raise overtakes its admission', async () => {
+  const { tables, apply, ask, admission, clock } = setUp();
+  const request = joined(FRIEND, row(STRANGER));
+  const propose = async (command: Command) => {
+    apply({ type: 'feature-level', level: 2, members: [FRIEND, LIAR] });
+    return succeed(apply(command));
+  };
+  const overtaken = await new Admission({ mesh: { id: MASTER }, tables, propose, clock }).answer(
+    FRIEND,
+    request,
+  );
+  assert.ok(overtaken.type === 'refused');
+  assert.match(overtaken.message, /supports feature level 1, but the cluster is at level 2/);
+  assert.equal(await ask(FRIEND, request), 'OUTDATED');
+  assert.equal((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok, false);
+  assert.deepEqual([tables.member(STRANGER), tables.tokens.join(tokenId(TOKEN))?.used], [undefined, 0]);
+  assert.equal(await ask(FRIEND, { ...request, featureLevel: 2 }), 'ok');
+});

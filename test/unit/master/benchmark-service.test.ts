@@ -75,10 +75,7 @@ class Bench {
   readonly #runs = new Map<string, { run: Run; ending: Ending | 'never' }>();
   readonly #service: BenchmarkService;
 
-  constructor(
-    profilers: Readonly<Record<string, readonly string[]>> = { a: CACHEGRIND },
-    keepsCurves = false,
-  ) {
+  constructor(profilers: Readonly<Record<string, readonly string[]>> = { a: CACHEGRIND }) {
     for (const [node, names] of Object.entries(profilers)) {
       const base = { name: node, version: '0', sequence: 1, startedAtMs: 1, cpus: 2, memoryBytes: 1 };
       const load = {
@@ -90,8 +87,6 @@ class Bench {
         modelVersion: null,
         takesRuns: true,
         troubles: [],
-        keepsBandwidth: true,
-        ...(keepsCurves && { keepsCurves, keepsFootprints: keepsCurves }),
       } as const;
       this.#board.hear({ node, cpuModel: `CPU of ${node}`, ...base, ...load, profilers: names });
     }
@@ -236,8 +231,8 @@ describe('a benchmark', () => {
     assert.deepEqual(bench.state.tables.profiles(TASK.id), [answer.value]);
   });
 
-  test('takes one execution where that tells the whole curve, and all members keep it', async () => {
-    const bench = new Bench({ a: CACHEGRIND }, true);
+  test('takes one execution where that tells the whole curve', async () => {
+    const bench = new Bench({ a: CACHEGRIND });
     bench.carryOut = tellCurve;
     for (const inputSize of [1, 0]) {
       const answer = await bench.benchmark({ inputSize });
@@ -251,11 +246,6 @@ describe('a benchmark', () => {
         CURVE.map(({ ways, seconds }) => ({ ways, seconds: [seconds], bandwidthBytesPerSecond: 128_000 })),
       );
     }
-    const older = new Bench({ a: CACHEGRIND, [peerId('older')]: [] });
-    older.state.apply({ type: 'member-put', member: memberOf(peerId('older')) });
-    older.carryOut = tellCurve;
-    assert.ok((await older.benchmark()).ok);
-    assert.ok(older.plans.every(({ measure }) => measure?.wantsCurve === undefined));
   });
 
   test('with few executions measures where they tell the most, and no more', async () => {
@@ -318,20 +308,18 @@ describe('a benchmark', () => {
   });
 });
 
-test('the pages that the program got by itself stand in the profile of that size, once all members keep them', async () => {
-  for (const isKept of [true, false]) {
-    const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] }, isKept);
-    bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
-    bench.carryOut = (measure, size) => ({
-      ...tellCurve(measure),
-      pages: measure === null ? 30 * size : 9000,
-    });
-    const answer = await bench.benchmark({ inputSize: 10 });
-    assert.ok(answer.ok);
-    const profiles = bench.state.tables.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
-    assert.deepEqual(new Map(profiles as [number, number][]).get(10), isKept ? 300 : undefined);
-    assert.equal(new Map(profiles as [number, number][]).get(5), isKept ? 150 : undefined);
-  }
+test('the pages that the program got by itself stand in the profile of that size', async () => {
+  const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] });
+  bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
+  bench.carryOut = (measure, size) => ({
+    ...tellCurve(measure),
+    pages: measure === null ? 30 * size : 9000,
+  });
+  const answer = await bench.benchmark({ inputSize: 10 });
+  assert.ok(answer.ok);
+  const profiles = bench.state.tables.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
+  assert.deepEqual(new Map(profiles as [number, number][]).get(10), 300);
+  assert.equal(new Map(profiles as [number, number][]).get(5), 150);
 });
 
 describe('what a miss costs that was simulated', () => {
@@ -343,7 +331,7 @@ describe('what a miss costs that was simulated', () => {
   const request = { profiler: 'cachegrind', inputSize: 1 } as const;
 
   test('is told by two runs in held ways, a small profile of their own', async () => {
-    const bench = new Bench({ a: all }, true);
+    const bench = new Bench({ a: all });
     bench.carryOut = carryOut;
     const answer = await bench.benchmark(request);
     assert.ok(answer.ok && answer.value.profiler === 'cachegrind', message(answer));
@@ -366,9 +354,9 @@ describe('what a miss costs that was simulated', () => {
 
   test('is left out where nothing holds ways, others use the cache, or one execution was allowed', async () => {
     const [unheld, busy, frugal] = [
-      new Bench({ a: CACHEGRIND }, true),
-      new Bench({ a: all }, true),
-      new Bench({ a: all }, true),
+      new Bench({ a: CACHEGRIND }),
+      new Bench({ a: all }),
+      new Bench({ a: all }),
     ];
     busy.domains = [{ ...DOMAIN, freeWays: 15 }];
     for (const bench of [unheld, busy, frugal]) {
@@ -379,7 +367,7 @@ describe('what a miss costs that was simulated', () => {
   });
 
   test('stays unknown when one of them fails, and the benchmark succeeds', async () => {
-    const bench = new Bench({ a: all }, true);
+    const bench = new Bench({ a: all });
     bench.carryOut = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
     assert.ok((await bench.benchmark(request)).ok);
     assert.deepEqual(
@@ -391,7 +379,7 @@ describe('what a miss costs that was simulated', () => {
 
 describe('half the input size', () => {
   const setUp = (): Bench => {
-    const bench = new Bench({ a: CACHEGRIND }, true);
+    const bench = new Bench({ a: CACHEGRIND });
     bench.carryOut = tellCurve;
     return bench;
   };
@@ -522,20 +510,13 @@ describe('the memory bandwidth of a point', () => {
     ]);
   });
 
-  test('is left out where nobody counts, and while a member would not keep it', async () => {
+  test('is left out where nobody counts', async () => {
     const timed = new Bench({ a: ['wallclock'] });
     timed.carryOut = () => ({ bandwidth: 7 });
     assert.deepEqual(await bandwidths(timed), [
       [1, undefined],
       [16, undefined],
     ]);
-    const [newer, older] = [peerId('newer'), peerId('older')];
-    const mixed = new Bench({ a: CACHEGRIND, [newer]: [] });
-    mixed.carryOut = () => ({ llMisses: 1000 });
-    mixed.state.apply({ type: 'member-put', member: memberOf(newer) });
-    assert.deepEqual((await bandwidths(mixed))[0], [1, 64_000]);
-    mixed.state.apply({ type: 'member-put', member: memberOf(older) });
-    assert.deepEqual((await bandwidths(mixed))[0], [1, undefined]);
   });
 });
 

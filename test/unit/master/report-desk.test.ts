@@ -80,7 +80,7 @@ test('what would not apply is neither stored nor proposed', async () => {
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
   assert.deepEqual([proposed, ingested], [['run-start'], []]);
-  apply({ type: 'run-cancel', runId, atMs: 3 });
+  apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
   assert.equal((await desk.report(WORKER, loud(1))).type, 'refused');
   assert.deepEqual([proposed, ingested], [['run-start'], []]);
 });
@@ -180,9 +180,9 @@ test('of many reports of a run at once one is taken', async () => {
   assert.deepEqual([proposed, ingested.length], [['run-finish'], 2]);
 });
 
-test('a run that is cancelled while its output is stored is proposed no more', async () => {
+test('a run that is requeued while its output is stored is proposed no more', async () => {
   const { desk, apply, proposed } = deskWith(async () => {
-    apply({ type: 'run-cancel', runId, atMs: 3 });
+    apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
     return succeed(undefined);
   });
   assert.equal((await desk.report(WORKER, loud(0))).type, 'refused');

@@ -128,7 +128,7 @@ test('a run for which there are too few ways starts beside those that yield thei
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i));
   const expected = () => ({ believed: { slowdown, quantiles: [] } });
   const { scheduler, tables, clock, calls, apply } = setUp({
-    nodes: [{ ...notice(NODE_A), keepsYields: true }],
+    nodes: [notice(NODE_A)],
     expected,
   });
   const yields = { ways: 8, yields: true } as const;
@@ -155,8 +155,7 @@ test('a run for which there are too few ways starts beside those that yield thei
 });
 
 describe('a node that could not start a run', () => {
-  const told = (node: string) => ({ ...notice(node), keepsUnfit: true }) as const;
-  const [A, B, C] = [told(NODE_A), told(NODE_B), told(peerId('node-c'))];
+  const [A, B, C] = [notice(NODE_A), notice(NODE_B), notice(peerId('node-c'))];
   /** Its node says that it can't be started there; returns where it is then, null: it may go nowhere else. */
   const fails = async ({ tables, apply, scheduler }: ReturnType<typeof setUp>, id: string) => {
     const run = tables.run(id);
@@ -202,18 +201,15 @@ describe('a node that could not start a run', () => {
     assert.match(bench.scheduler.trouble ?? '', /^12D3\S+ can't start python3, and others can: /);
   });
 
-  test('is not to blame when there is no other, or three could not; nor are nodes that would forget it', async () => {
+  test('is not to blame when there is no other, or three could not', async () => {
     const alone = setUp({ nodes: [A] });
     await alone.scheduler.admit(spec('r1'));
     assert.equal(await fails(alone, 'r1'), null);
-    const four = setUp({ nodes: [A, B, C, told(peerId('node-d'))] });
+    const four = setUp({ nodes: [A, B, C, notice(peerId('node-d'))] });
     await four.scheduler.admit(spec('r1'));
     const tried = [four.tables.run('r1')?.assignment?.node, await fails(four, 'r1'), await fails(four, 'r1')];
     assert.equal(new Set(tried).size, 3);
     assert.equal(await fails(four, 'r1'), null);
-    const older = setUp({ nodes: [A, notice(NODE_B)] });
-    await older.scheduler.admit(spec('r1'));
-    assert.equal(await fails(older, 'r1'), null);
   });
 });
 
@@ -592,22 +588,12 @@ test('what the master knows of free ways is what a look at all runs gives, whate
 });
 
 describe('what a run says of when it starts', () => {
-  const told = { ...notice(NODE_A), keepsTenants: true } as const;
+  const told = notice(NODE_A);
   const put = (name: string, limits: Partial<TenantLimits>) =>
     ({
       type: 'tenant-put',
       tenant: { name, weight: 1, limits: { ...NO_LIMITS, ...limits }, createdAtMs: 1 },
     }) as const;
-
-  test('is refused while a member would forget it', async () => {
-    const { scheduler, tables } = setUp();
-    for (const more of [{ tenant: 'a' }, { priority: 1 }, { startByMs: 9 }, { finishByMs: 9 }]) {
-      const refused = await scheduler.admit(spec('r', more));
-      assert.ok(!refused.ok && refused.error.code === 'CONFLICT');
-      assert.match(refused.error.message, /update them first/);
-    }
-    assert.equal(tables.run('r'), undefined);
-  });
 
   test('ends its wait in time, and shortens its time limit', async () => {
     const { scheduler, tables, clock, calls, hearAll } = setUp({ nodes: [told] });
@@ -662,12 +648,8 @@ describe('what a run says of when it starts', () => {
 });
 
 test('a run waits for a node with the labels that it requires, and others pass', async () => {
-  const told = { keepsTenants: true } as const;
   const { scheduler, tables, hearAll, clock } = setUp({
-    nodes: [
-      { ...notice(NODE_A), ...told },
-      { ...notice(NODE_B), ...told, labels: ['ssd', 'gpu=a100'] },
-    ],
+    nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['ssd', 'gpu=a100'] }],
   });
   const placed = async (id: string, requires?: readonly string[]) => {
     await scheduler.admit(spec(id, { ways: 9, createdAtMs: clock.nowMs(), ...(requires && { requires }) }));
@@ -685,7 +667,7 @@ test('a run waits for a node with the labels that it requires, and others pass',
 
 test('a run whose program failed is tried again, each time later, and then has failed', async () => {
   const { scheduler, tables, apply, clock, hearAll } = setUp({
-    nodes: [{ ...notice(NODE_A), keepsTenants: true }],
+    nodes: [notice(NODE_A)],
   });
   const retry = { times: 2, backoffMs: 1_000, exits: [75], timeouts: false };
   await scheduler.admit(spec('r', { retry }));
@@ -740,7 +722,7 @@ test('a run that waits starts with as many ways as it needs, though it would hav
 });
 
 describe('a run after another', () => {
-  const told = [{ ...notice(NODE_A), keepsTenants: true } as const];
+  const told = [notice(NODE_A)];
   const after = (runId: string, succeeded = true) => ({ ways: 1, after: { runId, succeeded } });
 
   test('starts once that one has succeeded, also under the next master', async () => {
@@ -771,7 +753,7 @@ describe('a run after another', () => {
   });
 
   test('or after several starts when the last is over, and is cancelled by the first that fails', async () => {
-    const nodes = told.map((each) => ({ ...each, keepsFanIn: true }) as const);
+    const nodes = told;
     const { scheduler, tables, apply, clock } = setUp({ nodes });
     const afterAll = (others: string[], succeeded = true) => ({
       ways: 1,
@@ -798,8 +780,6 @@ describe('a run after another', () => {
     assert.deepEqual(await end('c', 'failed'), ['queued', 'cancelled', 'queued', 2]);
     assert.deepEqual(tables.run('abc')?.spec.after?.others, [], 'runs that are over keep no long lists');
     assert.deepEqual(await end('b', 'succeeded'), ['assigned', 'cancelled', 'assigned', 0]);
-    const refused = await setUp({ nodes: told }).scheduler.admit(spec('r', afterAll(['b'])));
-    assert.ok(!refused.ok && /after one other only/.test(refused.error.message));
   });
 
   test('is cancelled with all that follow it when that one fails, unless any end will do', async () => {
@@ -847,7 +827,7 @@ test('as many runs start at once as there is room for', async () => {
 describe('a function that may have so many runs at a time', () => {
   const limit = (maxRunning: number | null) => ({ type: 'task-limit', taskId: TASK.id, maxRunning }) as const;
   const bench = () => {
-    const all = setUp({ nodes: [{ ...notice(NODE_A, 16, 16), keepsTenants: true }], queueLimit: 100 });
+    const all = setUp({ nodes: [{ ...notice(NODE_A, 16, 16) }], queueLimit: 100 });
     all.apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
     const admit = (...ids: string[]) =>
       Promise.all(ids.map((id) => all.scheduler.admit(spec(id, { ways: 1 }))));
@@ -909,7 +889,7 @@ describe('memory and CPUs that a run needs', () => {
   const GIB = 1024 ** 3;
   const told = (node: string, more: Partial<CapacityNotice> = {}): CapacityNotice => ({
     ...notice(node),
-    ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, keepsNeeds: true, ...more },
+    ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, ...more },
   });
   const states = ({ tables }: ReturnType<typeof setUp>, ...ids: string[]) =>
     ids.map((id) => tables.run(id)?.assignment?.node ?? tables.run(id)?.state);
@@ -944,12 +924,6 @@ describe('memory and CPUs that a run needs', () => {
     await bench.scheduler.admit(spec('r4', { needs: { memoryBytes: 20 * GIB } }));
     const waits = bench.scheduler.waitOf(bench.tables.run('r4') as never);
     assert.match(waits?.why ?? '', /no node .* could give it a CPU and 20 GiB of memory/);
-  });
-
-  test('are refused while a member would forget them', async () => {
-    const { scheduler } = setUp({ nodes: [told(NODE_A), notice(NODE_B)] });
-    const answer = await scheduler.admit(spec('r1', { needs: { cpus: 2 } }));
-    assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   });
 
   test('come to a run that waits for long, though small ones go on', async () => {
@@ -991,7 +965,7 @@ test('of many members a hundred a second are asked what they hold, each in its t
 });
 
 describe('a tenant that hands in more than there is room for', () => {
-  const told = { ...notice(NODE_A), keepsTenants: true } as const;
+  const told = notice(NODE_A);
   const tenant = { weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
 
   test('leaves a part of the queue to others', async () => {
@@ -1038,11 +1012,10 @@ test('a node that has less room than it says costs a run none of its attempts', 
 
 describe('of the nodes that have room', () => {
   function twoNodes() {
-    const told = { keepsPreferences: true } as const;
     const bench = setUp({
       nodes: [
-        { ...notice(NODE_A), ...told, labels: ['a'] },
-        { ...notice(NODE_B), ...told, labels: ['b', 'ssd'] },
+        { ...notice(NODE_A), labels: ['a'] },
+        { ...notice(NODE_B), labels: ['b', 'ssd'] },
       ],
     });
     let made = 0;
@@ -1098,18 +1071,11 @@ describe('of the nodes that have room', () => {
     const times = [...Array<number>(16).fill(0.002), ...Array<number>(6).fill(0.05)];
     assert.doesNotMatch(await twoNodes().take(...times), /b/);
   });
-
-  test('none can be preferred while a member would forget it', async () => {
-    for (const wish of [{ prefers: ['a'] }, { spread: true }] as const) {
-      const answer = await setUp().scheduler.admit(spec('r', wish));
-      assert.ok(!answer.ok && /update them first/.test(answer.error.message));
-    }
-  });
 });
 
 test('who waits is told when its turn comes, by the pace of those before it, unless no node would do', async () => {
   const { scheduler, tables, apply, clock, hearAll } = setUp({
-    nodes: [{ ...notice(NODE_A), keepsTenants: true }],
+    nodes: [notice(NODE_A)],
   });
   const turnOf = (id: string) => scheduler.waitOf(tables.run(id) ?? assert.fail())?.turnInMs;
   for (let run = 0; run < 9; run += 1) await scheduler.admit(spec(`r${run}`, { ways: 16 }));
@@ -1127,10 +1093,9 @@ test('who waits is told when its turn comes, by the pace of those before it, unl
 
 /** Nodes named a, b and so on. */
 function named(...changes: readonly Partial<CapacityNotice>[]) {
-  const marks = { keepsReasons: true, keepsTenants: true, keepsNeeds: true, keepsPreferences: true } as const;
   const nodes = changes.map((each, at) => {
     const name = String.fromCharCode(97 + at);
-    return { ...notice(peerId(name)), ...marks, name, labels: [name], memoryBytes: 2 ** 30, ...each };
+    return { ...notice(peerId(name)), name, labels: [name], memoryBytes: 2 ** 30, ...each };
   });
   const bench = setUp({ nodes });
   for (const { node, name } of nodes)
@@ -1172,10 +1137,8 @@ describe('why a run has its node', () => {
     assert.match(await place({ spread: true }), /; a had more runs of its task$/);
   });
 
-  test('is short however many there are, and left out while a member would drop it', async () => {
+  test('is short however many there are', async () => {
     assert.match(await named(...Array(20).fill({})).place(), /; nothing is kept of 13 other nodes$/);
-    const answer = await setUp().scheduler.admit(spec('r'));
-    assert.ok(answer.ok && answer.value.assignment && !('reason' in answer.value.assignment));
   });
 });
 
@@ -1238,7 +1201,7 @@ test('a run that wants more ways than a domain has starts as soon as that is emp
 test('of several that would share only so many start as there are CPUs, and are told that they share', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
   const { scheduler, tables, apply } = setUp({
-    nodes: [{ ...notice(NODE_A, 16, 2), keepsYields: true, keepsReasons: true }],
+    nodes: [{ ...notice(NODE_A, 16, 2) }],
     expected: () => ({ believed: { slowdown, quantiles: [] } }),
   });
   const ids = ['r1', 'r2', 'r3'];

@@ -348,7 +348,7 @@ describe('others ask', () => {
     assert.equal(answer.type, 'admitted');
     assert.deepEqual(world.calls.at(-1), {
       to: LEAD,
-      request: { type: 'admit-joiner', member: newMemberOf(NEW), proof: PROOF },
+      request: { type: 'admit-joiner', member: newMemberOf(NEW), proof: PROOF, featureLevel: 1 },
     });
   });
 
