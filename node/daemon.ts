@@ -15,7 +15,7 @@ import { MAX_OUTPUT_BYTES } from '../protocols/schema/fields.ts';
 import type { Run } from '../protocols/schema/run.ts';
 import { traceIdOf } from '../protocols/schema/trace.ts';
 import { systemClock, systemRandom, watchLag } from './adapters.ts';
-import type { NodeConfig } from './config/config.ts';
+import type { Environment, NodeConfig } from './config/config.ts';
 import { type ConfigChanges, LiveConfig } from './config/live.ts';
 import { ConsensusDriver } from './consensus/driver.ts';
 import { LogStoreError } from './consensus/log-store.ts';
@@ -23,11 +23,13 @@ import { runsTwice, StartError } from './daemon-checks.ts';
 import type { DaemonLog } from './daemon-log.ts';
 import { apiTokenFile, openDataDirectory, openDisk } from './data-directory.ts';
 import { DialRules } from './dial-rules.ts';
+import { FunctionSupport } from './function-support.ts';
 import { LAN } from './join-targets.ts';
 import { openLauncher } from './launcher/open-launcher.ts';
 import { DEFAULT_POOL_LIMITS } from './llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, type Emulate } from './llc/choose-partitions.ts';
 import { discoverTopology } from './llc/topology.ts';
+import { LoopbackGuard } from './loopback-guard.ts';
 import { Master } from './master/master.ts';
 import { USUAL_INTERPRETERS } from './master/submission.ts';
 import { CapacityBoard } from './membership/capacity-board.ts';
@@ -109,6 +111,8 @@ export interface StartOptions {
   readonly searchPath: string;
   /** LANG of the programs that are run. @default C.UTF-8 */
   readonly lang?: string | undefined;
+  /** The daemon's variables, from which builds take registry, proxy and CA settings. @default none */
+  readonly environment?: Environment;
   /** For tests that look behind the emulated kernel, or break it. @default see `ChoiceDependencies` */
   readonly emulate?: Emulate;
 }
@@ -174,6 +178,7 @@ async function startParts(
     logger: log('worker'),
     disk: disk.watch,
     shortage: () => reserve.shortage,
+    functions: () => functions.services,
     native: native.ok ? stack.use(native.value) : null,
   });
   // What a run left of a start that crashed may be what fills the disk.
@@ -183,6 +188,18 @@ async function startParts(
     options.logger,
     { ...disk, makeRoom },
     stack,
+  );
+  const loopback = new LoopbackGuard({ sockets: new SocketOwners(), clock });
+  const functions: FunctionSupport = new FunctionSupport(
+    { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
+    {
+      blobs: shelf,
+      ensureBlob: (sha256) => keeper.ensure(sha256),
+      shortage: () => reserve.shortage,
+      guardLoopback: () => loopback.enter(),
+      clock,
+      logger: log('worker'),
+    },
   );
   const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
   const tables = new Tables();
@@ -255,6 +272,7 @@ async function startParts(
     ...traces,
     ...ports,
     shelf,
+    bundles: functions.bundles,
     keys,
     host,
     watch,
@@ -279,7 +297,7 @@ async function startParts(
   const handOver = (): boolean => master()?.succession.begin(null).ok === true;
   const loop = new LoopWatch(config, { readLag: watchLag(), handOver, clock, logger: log('service') });
 
-  const maxBytes = Math.max(config.maxUploadBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
+  const maxBytes = Math.max(config.maxUploadBytes, config.maxFileBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
   const keeper = new BlobKeeper(
     { maxBytes },
     {
@@ -399,7 +417,7 @@ async function startParts(
     logger: log('blobs'),
   });
   const trusted = (): ReadonlySet<number> => trustedUsers(process.geteuid?.() ?? -1, launcher.speaksAsDaemon);
-  const callers = new LocalCallers({ trusted }, { owners: new SocketOwners() });
+  const callers = new LocalCallers({ trusted }, { owners: loopback });
   const rest = createRestServer(
     {
       ...config.rest,
@@ -426,6 +444,8 @@ async function startParts(
       worker,
       profilers,
       interpreters,
+      functions,
+      launcher,
       host,
       modelKeeper,
       seat,
@@ -464,6 +484,7 @@ async function startParts(
   const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
 
   await worker.start();
+  await stack.use(functions).start(launcher.openRoot);
   // Where programs work may be another disk than the node's own.
   if (launcher.root !== null) reserve.include(launcher.root);
   await reserve.start();
@@ -574,7 +595,7 @@ function launcherOptions(
   config: NodeConfig,
   { searchPath, lang }: Pick<StartOptions, 'searchPath' | 'lang'>,
 ): ProcessLauncherOptions {
-  const { dataDir, diskLimit, sandbox, sandboxNetwork } = config;
+  const { dataDir, diskLimit, sandbox, sandboxNetwork, allowNetwork } = config;
   const directory = join(dataDir, 'work');
   return {
     directory,
@@ -586,6 +607,7 @@ function launcherOptions(
       runAs: chooseRunAs(config),
       sandbox,
       sandboxNetwork,
+      allowNetwork,
       // Read for each program that is started: they may have changed since the last.
       limits: {
         get memoryBytes() {

@@ -19,10 +19,15 @@ const MAX_TABLE_BYTES = 64 * 1024 ** 2;
 /** A row may be overlooked when its neighbours come and go while the table is read. */
 const LOOKS = 2;
 
+interface OwnedSocket {
+  readonly uid: number;
+  readonly inode: string;
+}
+
 interface Search {
   /** As the rows begin: the other end's own address, then ours. */
   readonly keys: { readonly ipv4: string | null; readonly ipv6: string };
-  owner: number | null;
+  owner: OwnedSocket | null;
   readonly done: () => void;
 }
 
@@ -41,6 +46,11 @@ export class SocketOwners {
    * ask, the tables are read by one at a time, for all who wait.
    */
   async ownerOf(local: Endpoint, remote: Endpoint): Promise<number | null> {
+    return (await this.socketOf(local, remote))?.uid ?? null;
+  }
+
+  /** Like `ownerOf`, with the inode of the remote socket. */
+  async socketOf(local: Endpoint, remote: Endpoint): Promise<OwnedSocket | null> {
     const [ours, theirs] = [toRow(local), toRow(remote)];
     if (ours === null || theirs === null) return null;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -105,9 +115,9 @@ export class SocketOwners {
  * Of a socket that no process has any more (closed while data is on its way, or waiting out its time) the kernel says
  * user 0 and inode 0: it is nobody's.
  */
-function ownerIn(row: string): number | null {
-  const [, , state, , , , user, , inode] = row.split(/\s+/);
-  return state === ESTABLISHED && inode !== '0' ? Number(user) : null;
+function ownerIn(row: string): OwnedSocket | null {
+  const [, , state, , , , user, , inode = '0'] = row.split(/\s+/);
+  return state === ESTABLISHED && inode !== '0' ? { uid: Number(user), inode } : null;
 }
 
 /** @param visit returns true when it has seen enough */

@@ -150,7 +150,7 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
     logger.warn({ variable }, `there is no option ${variable}; did you mean ${meant}?`);
   try {
     const searchPath = searchPathOf(environment);
-    const daemon = await startDaemon(config, { logger, searchPath, lang: environment.LANG });
+    const daemon = await startDaemon(config, { logger, searchPath, environment, lang: environment.LANG });
     return { daemon, logger };
   } catch (error) {
     throw explainStartFailure(error, config);

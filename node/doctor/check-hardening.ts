@@ -107,13 +107,19 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
   return finding('limits', 'missing', message);
 }
 
-function checkNetwork({ sandboxNetwork, allowDial }: NodeConfig): Finding {
+function checkNetwork({ sandboxNetwork, allowNetwork, allowDial }: NodeConfig): Finding {
   const what = 'network';
   if (sandboxNetwork)
     return finding(
       what,
       'missing',
       'programs reach the network of this machine: leave out --sandbox-network',
+    );
+  if (allowNetwork)
+    return finding(
+      what,
+      'missing',
+      'any function can request access to the network of this machine: leave out --allow-network',
     );
   if (allowDial.length > 0) {
     const message = `callers and members may send this node to ${allowDial.join(', ')}: leave out --allow-dial unless members or webhooks are there`;

@@ -88,7 +88,7 @@ export type Answer =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
 
 /** Both ends must have the same. */
-export const VERSION = 5;
+export const VERSION = 6;
 
 const STEPS = {
   f: 'fork',
@@ -167,6 +167,7 @@ export const askFrames = (id: number, request: string, input: string | null): Bu
     frame(id, 'p', Buffer.from(input ?? '')),
     goFrame(id),
   ]);
+export const terminateFrame = (id: number): Buffer => frame(id, 't');
 export const killFrame = (id: number): Buffer => frame(id, 'k');
 
 /** Cuts what comes into answers, wherever it was broken. */

@@ -132,6 +132,13 @@ static void on_order(int number) {
   if (program > 0) kill(has_namespace ? -1 : -program, SIGKILL);
 }
 
+static void on_terminate(int number) {
+  (void)number;
+  int saved = errno;
+  if (program > 0) kill(has_namespace ? -1 : -program, SIGTERM);
+  errno = saved;
+}
+
 /* Its time begins here, whatever it did before. */
 static void on_go(int number) {
   (void)number;
@@ -175,10 +182,12 @@ _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid) {
   sigaction(ORDER_TO_END, &(struct sigaction){.sa_handler = on_order}, NULL);
   sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
   sigaction(ORDER_TO_GO, &(struct sigaction){.sa_handler = on_go}, NULL);
+  sigaction(ORDER_TO_TERMINATE, &(struct sigaction){.sa_handler = on_terminate}, NULL);
   sigset_t orders;
   sigemptyset(&orders);
   sigaddset(&orders, ORDER_TO_END);
   sigaddset(&orders, ORDER_TO_GO);
+  sigaddset(&orders, ORDER_TO_TERMINATE);
   sigprocmask(SIG_UNBLOCK, &orders, NULL);
   step = GROUP;
   if (order->group != NULL) MUST(group_fd = open(order->group, O_WRONLY | O_CLOEXEC));

@@ -32,7 +32,7 @@
 #include <unistd.h>
 
 /* Both ends must have the same. */
-#define VERSION 5
+#define VERSION 6
 #define MAX_FRAME (4 << 20)
 #define MAX_WORDS 65536
 /* At those that are about to end. */
@@ -73,6 +73,10 @@ static void stop(struct run *run) {
   if (run->notes.fd < 0) return;
   kill(run->keeper, ORDER_TO_END);
   (void)!send(run->notes.fd, "k", 1, MSG_NOSIGNAL);
+}
+
+static void terminate(const struct run *run) {
+  if (run->notes.fd >= 0) kill(run->keeper, ORDER_TO_TERMINATE);
 }
 
 /* Ends all, and then itself. */
@@ -447,6 +451,7 @@ static void read_request(void) {
     for (struct run *run = runs; run != NULL; run = run->next) {
       if (run->id != id) continue;
       if (frame[4] == 'k') stop(run);
+      else if (frame[4] == 't') terminate(run);
       else if (frame[4] == 'p') fill(run->input, body, end);
       else if (frame[4] == 'r') fill(run->request, body, end);
       else go(run);
@@ -488,6 +493,7 @@ int main(void) {
   sigemptyset(&orders);
   sigaddset(&orders, ORDER_TO_END);
   sigaddset(&orders, ORDER_TO_GO);
+  sigaddset(&orders, ORDER_TO_TERMINATE);
   sigprocmask(SIG_BLOCK, &orders, NULL);
   events = epoll_create1(EPOLL_CLOEXEC);
   struct source daemon = {NULL, CHANNEL};

@@ -14,6 +14,8 @@
 #define ORDER_TO_END SIGUSR1
 /* Has a program that stands warm go on. */
 #define ORDER_TO_GO SIGUSR2
+/* Makes a keeper send SIGTERM to its program. */
+#define ORDER_TO_TERMINATE SIGPWR
 /* Where a warm program finds what it is asked, once it goes on. */
 #define REQUEST 4
 /* Processes that no signal ends, because they wait in the kernel, are given up after so long. */

@@ -16,6 +16,7 @@ import {
   type ProgramOrder,
   type Refusal,
   startFrames,
+  terminateFrame,
   VERSION,
 } from './frames.ts';
 import { KeptOutput } from './kept-output.ts';
@@ -75,6 +76,11 @@ export class NativeProgram {
   /** Ends it with all that it started; one that hasn't begun is refused. */
   kill(): void {
     this.#say(killFrame(this.#id));
+  }
+
+  /** Sends SIGTERM to every process in its sandbox, or to its process group if it has no sandbox. */
+  terminate(): void {
+    this.#say(terminateFrame(this.#id));
   }
 
   hear(answer: OfProgram): void {

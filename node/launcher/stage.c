@@ -18,25 +18,33 @@
 #include <unistd.h>
 
 #define STAGE_MS 30000
-static struct {
+/* Each runtime, with and without network access, has its own stage. */
+#define MAX_STAGES 8
+static struct stage {
   int fd; /* -1: it could not be built */
-  char *words;
+  char *words; /* null: the slot is free */
   size_t length;
   int64_t built_ms;
-} stage = {.fd = -1};
+} stages[MAX_STAGES];
 
 static int64_t now_ms(void) { return now_ns() / 1000000; }
 
+static void drop(struct stage *stage) {
+  if (stage->words != NULL && stage->fd >= 0) close(stage->fd);
+  free(stage->words);
+  *stage = (struct stage){0};
+}
+
 /* Also where no program comes any more: it holds what is mounted. */
 int end_of_stage_ms(void) {
-  if (stage.words == NULL) return -1;
-  int64_t left = stage.built_ms + STAGE_MS - now_ms();
-  if (left > 0) return (int)left;
-  if (stage.fd >= 0) close(stage.fd);
-  free(stage.words);
-  stage.fd = -1;
-  stage.words = NULL;
-  return -1;
+  int next = -1;
+  for (struct stage *stage = stages; stage < stages + MAX_STAGES; stage++) {
+    if (stage->words == NULL) continue;
+    int64_t left = stage->built_ms + STAGE_MS - now_ms();
+    if (left <= 0) drop(stage);
+    else if (next < 0 || left < next) next = (int)left;
+  }
+  return next;
 }
 
 /* Its words, one after the other with their zeros. */
@@ -93,15 +101,15 @@ int stage_for(const struct order *order) {
   char *words = malloc(length);
   if (words == NULL) return -1;
   join(order, words);
-  if (stage.words != NULL && stage.length == length && memcmp(stage.words, words, length) == 0) {
-    free(words);
-    return stage.fd;
+  struct stage *oldest = stages;
+  for (struct stage *stage = stages; stage < stages + MAX_STAGES; stage++) {
+    if (stage->words != NULL && stage->length == length && memcmp(stage->words, words, length) == 0) {
+      free(words);
+      return stage->fd;
+    }
+    if (stage->built_ms < oldest->built_ms) oldest = stage;
   }
-  if (stage.fd >= 0) close(stage.fd);
-  free(stage.words);
-  stage.fd = build_stage(order);
-  stage.words = words;
-  stage.length = length;
-  stage.built_ms = now_ms();
-  return stage.fd;
+  drop(oldest);
+  *oldest = (struct stage){.fd = build_stage(order), .words = words, .length = length, .built_ms = now_ms()};
+  return oldest->fd;
 }

@@ -6,6 +6,7 @@
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../protocols/schema/capacity.ts';
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
+import type { Platforms } from '../../protocols/schema/function.ts';
 import type { Inspection } from '../../protocols/schema/views.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -32,6 +33,8 @@ export interface SelfDescriptionDependencies extends ClusterViewDependencies {
   readonly worker: Pick<Worker, 'capacity' | 'held'>;
   readonly profilers: Pick<ProfilerSet, 'names'>;
   readonly interpreters: Pick<Interpreters, 'missing'>;
+  readonly functions: { readonly platforms: Platforms };
+  readonly launcher: { readonly allowsNetwork: boolean };
   readonly host: Pick<ModelHost, 'info'>;
   readonly modelKeeper: Pick<ModelKeeper, 'trouble'>;
   readonly seat: Pick<MasterSeat, 'master'>;
@@ -76,6 +79,8 @@ export class SelfDescription {
       mostMemoryBytes: memoryLimit,
       ...(labels.length > 0 && { labels }),
       missingInterpreters: this.#deps.interpreters.missing,
+      platforms: this.#deps.functions.platforms,
+      allowsNetwork: this.#deps.launcher.allowsNetwork,
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
       ...readMachine(),

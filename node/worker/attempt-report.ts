@@ -1,7 +1,9 @@
 /** What is told of an attempt that is over. Pure. */
+
 import { constants } from 'node:os';
 import { AttemptReport, type AttemptResult, type Dispatch } from '../../protocols/schema/attempt.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
+import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
 import type { Standing } from '../llc/partitions/types.ts';
@@ -81,12 +83,16 @@ function judge(
     return { state: 'failed', error: ending.failure.message };
   }
   const { exitStatus, signal, killed, outOfMemoryAtBytes, overDisk, isNoExec } = ending.end;
+  const { exception, problem } = ending.end.collected ?? {};
+  const isIncomplete = problem !== undefined && (killed || cause === 'cancelled');
   // A program that ended by itself just before it would have been killed has its own result.
-  if (killed && signal === 'SIGKILL') {
+  if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
     if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch.timeLimitMs) };
     if (overDisk !== null && cause === null) return { state: 'failed', error: overDisk };
     return { state: 'cancelled', error: 'the run was cancelled' };
   }
+  if (exception !== undefined) return { state: 'failed', error: describeException(exception) };
+  if (exitStatus === 0 && problem !== undefined) return { state: 'failed', error: problem };
   if (exitStatus === 0) return { state: 'succeeded', error: null };
   if (outOfMemoryAtBytes !== null) return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes) };
   if (isNoExec) return { state: 'failed', error: NO_EXEC };
@@ -95,6 +101,9 @@ function judge(
 
 const NO_EXEC =
   'the directory of runs on this node is mounted noexec, so only what an interpreter reads can be started there, and no compiled program: mount it with exec, or name another place with --data-dir';
+
+const describeException = ({ type, message }: HandlerException): string =>
+  message === '' ? type : `${type}: ${message}`;
 
 function describeOutOfMemory(limitBytes: number): string {
   const limit = `${Math.round(limitBytes / 1024 ** 2)} MiB`;
@@ -140,7 +149,9 @@ function toResult(
     const { pid, cpus, preparedAtMs, startedAtMs, isolation, isWarm: warm = false } = ending.launched;
     const { exitStatus, signal, stdout, stderr, executionTimeNs, usage } = ending.end;
     const seen = { exitStatus, signal, stdout, stderr, executionTimeNs, usage, neighbours };
+    const { problem: _, ...produced } = ending.end.collected ?? {};
     return {
+      ...produced,
       ...{ ...held, ...seen, pid, cpus, warm, preparedAtMs, startedAtMs, isolation, cacheUse, llc },
       ...(bandwidthPercent !== null && { bandwidthPercent }),
       ...(usualWays !== null && { usualWays }),

@@ -8,12 +8,12 @@ import type {
 import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
-import type { Lease, Partitions } from '../llc/partitions/types.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
+import type { Cancel } from '../ports.ts';
+import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
 import type { Company } from './company.ts';
-import type { LentUser } from './isolation/types.ts';
 import type { LaunchedProcess, Launcher, ProcessEnd } from './launcher.ts';
 import type { Instrument } from './profilers/types.ts';
 
@@ -27,7 +27,7 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly launcher: Launcher;
   /** Failure: a sentence that says why not here. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
-  readonly partitions: Pick<Partitions, 'enter' | 'observe'>;
+  readonly allocation: Allocation;
   readonly topology: Pick<Topology, 'cpuModel'>;
   readonly company: Company;
   readonly onStarted: (atMs: number) => void;
@@ -43,11 +43,9 @@ export class Attempt {
   readonly domain: LlcDomain;
   /** What the master was or will be told; set by the worker that holds it. */
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
-  /** Of the ways that it holds; set and given back by the worker. */
-  lease: Lease | null = null;
+  /** Acquired and released by the worker. */
+  readonly allocation: Allocation;
   readonly trace: AttemptTrace;
-  /** Whom it runs as; set and given back by the worker. */
-  user: LentUser | null = null;
   phase: 'running' | 'reporting' = 'running';
   readonly #deps: AttemptDependencies;
   readonly #kill = new AbortController();
@@ -57,10 +55,12 @@ export class Attempt {
   #process: LaunchedProcess | null = null;
   #end: ProcessEnd | null = null;
   #neighbours = 0;
+  #cancelGrace: Cancel | null = null;
 
   constructor(dispatch: Dispatch, domain: LlcDomain, dependencies: AttemptDependencies) {
     this.dispatch = dispatch;
     this.domain = domain;
+    this.allocation = dependencies.allocation;
     this.trace = new AttemptTrace(dispatch, dependencies);
     this.#deps = dependencies;
   }
@@ -75,10 +75,14 @@ export class Attempt {
     return this.#abandon.signal;
   }
 
-  /** The first cause is the one that is reported. */
+  /** The first cause is the one that is reported. A running program with a grace period gets SIGTERM first. */
   stop(cause: StopCause): void {
-    this.#cause ??= cause;
-    this.#kill.abort();
+    if (this.#cause !== null) return;
+    this.#cause = cause;
+    const { graceMs = 0 } = this.dispatch;
+    if (graceMs > 0 && this.#process?.terminate?.() === true)
+      this.#cancelGrace = this.#deps.clock.after(graceMs, () => this.#kill.abort());
+    else this.#kill.abort();
   }
 
   /** Stops it and gives up its result. */
@@ -100,11 +104,11 @@ export class Attempt {
    * Resolves when the program is over and nothing of it is alive. Null: there was no room for it here, or nobody
    * knows how it ended, of which nothing is told; the master finds it gone and queues it again.
    */
-  async carryOut(filePath: string, outputLimitBytes: number): Promise<AttemptReport | null> {
+  async carryOut(filePath: string | null, outputLimitBytes: number): Promise<AttemptReport | null> {
     const { clock, launcher, instrument: find, onStarted } = this.#deps;
     const { dispatch } = this;
     const { cpus } = this.domain;
-    const { user } = this;
+    const { user } = this.allocation;
     if (user === null) throw new Error('the attempt has no user');
     const instrument = dispatch.measure === null ? succeed(null) : find(dispatch.measure);
     if (!instrument.ok) {
@@ -115,7 +119,7 @@ export class Attempt {
     const order = {
       ...dispatch,
       ...(traceparent !== undefined && { traceparent }),
-      ...{ user, filePath, cpus, outputLimitBytes, enter: this.#enter() },
+      ...{ user, filePath, cpus, outputLimitBytes, enter: this.allocation.enter },
     };
     const launched = await launcher.launch({ ...order, instrument: instrument.value }, this.#kill.signal);
     if (!launched.ok && launched.error.code === 'NO_ROOM') return null;
@@ -129,46 +133,32 @@ export class Attempt {
         : clock.after(dispatch.timeLimitMs, () => this.stop('timed_out'));
     const leave = this.#deps.company.enter(this.domain.id);
     try {
-      this.#end = await launched.value.ended;
+      await (launched.value.exited ?? launched.value.ended);
     } finally {
       this.#neighbours = leave();
     }
-    cancelTelling();
+    // Collecting the outputs does not count against the time limit.
     cancelLimit();
+    this.#cancelGrace?.();
+    this.#end = await launched.value.ended;
+    cancelTelling();
     if (this.#end === null) return null;
-    const report = this.#report({ launched: launched.value, end: this.#end }, await this.#cacheUse());
+    const report = this.#report(
+      { launched: launched.value, end: this.#end },
+      await this.allocation.cacheUse(),
+    );
     if (instrument.value === null) return report;
     return withReading(report, instrument.value.reading(this.#end.executionTimeNs));
   }
 
-  /**
-   * Null where nothing but accounts holds its ways: a latch would only cost time. That they can't be held is no
-   * failure.
-   */
-  #enter(): ((pid: number) => Promise<void>) | null {
-    const { lease } = this;
-    const { partitions } = this.#deps;
-    if (lease === null || lease.hold === 'counted') return null;
-    return async (pid) => {
-      await partitions.enter(lease, pid);
-    };
-  }
-
-  /** Counters stay with the group when its last process is gone. Null when none has said anything. */
-  async #cacheUse(): Promise<CacheUse | null> {
-    if (this.lease === null) return null;
-    const seen = await this.#deps.partitions.observe(this.lease);
-    const said = seen.occupancyBytes ?? seen.bandwidthBytesPerSecond ?? seen.localBandwidthBytesPerSecond;
-    return said === null ? null : seen;
-  }
-
   #report(ending: AttemptEnding, cacheUse: CacheUse | null = null): AttemptReport {
-    const standing = this.lease?.recorded ?? { enforcement: 'unenforced', reason: 'it held no ways' };
+    const { lease } = this.allocation;
+    const standing = lease?.recorded ?? { enforcement: 'unenforced', reason: 'it held no ways' };
     const { ways, wayBytes } = this.domain;
     return attemptReport(this.dispatch, ending, {
       standing,
-      bandwidthPercent: this.lease?.bandwidthPercent ?? null,
-      usualWays: this.lease?.usualWays ?? null,
+      bandwidthPercent: lease?.bandwidthPercent ?? null,
+      usualWays: lease?.usualWays ?? null,
       neighbours: this.#neighbours,
       cause: this.#cause,
       cacheUse,

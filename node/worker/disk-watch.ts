@@ -231,7 +231,10 @@ export class DiskWatch {
     const before = this.#counted;
     if (before === null || now.atMs - before.atMs >= COUNT_MS) return true;
     // The more a run keeps already, the less must go until it is counted again.
-    const usages = [...this.#entries].map(({ usage }) => usage);
+    const usages = [...this.#entries].map(({ usage, run: { allowance } }) => ({
+      bytes: usage.bytes - (allowance?.bytes ?? 0),
+      files: usage.files - (allowance?.files ?? 0),
+    }));
     const { bytes, files } = this.#limits;
     const step = (limit: number | null, kept: readonly number[], least: number): number =>
       limit === null
@@ -250,8 +253,9 @@ export class DiskWatch {
     return before.freeBytes - now.freeBytes >= byBytes || before.freeFiles - now.freeFiles >= byFiles;
   }
 
-  #excess({ usage: { bytes, files, isWhole }, cuts }: Entry): string | null {
-    const { bytes: maxBytes, files: maxFiles } = this.#limits;
+  #excess({ usage: { bytes, files, isWhole }, cuts, run: { allowance } }: Entry): string | null {
+    const maxBytes = this.#limits.bytes && this.#limits.bytes + (allowance?.bytes ?? 0);
+    const maxFiles = this.#limits.files && this.#limits.files + (allowance?.files ?? 0);
     const least = isWhole ? '' : 'at least ';
     if (maxBytes !== null && bytes > maxBytes)
       return `the run kept more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is what a run may on this node; let it write less, or raise --disk-limit`;

@@ -4,8 +4,8 @@
  * marks     the environment variables by which every process of one attempt is known, whatever became of its parents
  * swept     nothing that the program started is alive, its working directory is gone
  */
-import type { CapturedOutput, Dispatch } from '../../protocols/schema/attempt.ts';
-import type { Outcome } from '../../protocols/schema/outcome.ts';
+import type { AttemptResult, CapturedOutput, Dispatch } from '../../protocols/schema/attempt.ts';
+import { fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../protocols/schema/run.ts';
 import type { LentUser } from './isolation/types.ts';
 import type { Instrument } from './profilers/types.ts';
@@ -27,9 +27,19 @@ export interface LaunchOrder
     | 'warm'
     | 'memoryBytes'
     | 'traceparent'
+    | 'deployment'
+    | 'function'
+    | 'args'
+    | 'inputs'
+    | 'outputs'
+    | 'network'
+    | 'graceMs'
+    | 'build'
+    | 'sha256'
+    | 'timeLimitMs'
   > {
-  /** The task's file on this node; it is copied. */
-  readonly filePath: string;
+  /** The task's file on this node; it is copied. Null if the run uses the bundle cache. */
+  readonly filePath: string | null;
   /** Lent by `lendUser` for this run and attempt. */
   readonly user: LentUser;
   /** CPUs to pin it to, ascending. */
@@ -45,6 +55,10 @@ export interface LaunchOrder
   readonly enter?: ((pid: number) => Promise<void>) | null;
 }
 
+/** Whether the task's file comes from the bundle cache. */
+export const usesBundle = ({ deployment, build }: Pick<Dispatch, 'deployment' | 'build'>): boolean =>
+  deployment !== undefined || build !== undefined;
+
 /** Why nothing was started; nothing is left behind. `message` says what to do. */
 export interface LaunchFailure {
   readonly code:
@@ -58,6 +72,22 @@ export interface LaunchFailure {
   readonly message: string;
 }
 
+export const KILLED: LaunchFailure = { code: 'KILLED', message: 'it was killed before it started' };
+
+/** A failure of this node: the master tries another. */
+export const notStarted = (message: string): Outcome<never, LaunchFailure> =>
+  fail({ code: 'NOT_STARTED', message });
+
+/** A failure of the run itself, which no other node would avoid. */
+export const invalidRun = (message: string): Outcome<never, LaunchFailure> =>
+  fail({ code: 'BAD_COMMAND', message });
+
+/** What was collected from the workspace after the program exited. */
+export interface Collected extends Pick<AttemptResult, 'value' | 'exception' | 'files'> {
+  /** Why something could not be collected. It fails a run that would otherwise succeed. */
+  readonly problem?: string;
+}
+
 export interface ProcessEnd {
   /** 0..255; 128 + signal number when a signal ended it. */
   readonly exitStatus: number;
@@ -69,6 +99,9 @@ export interface ProcessEnd {
   readonly stderr: CapturedOutput;
   /** Whether the order to kill it came while it still ran. */
   readonly killed: boolean;
+  /** Whether it was sent SIGTERM while it still ran. @default false */
+  readonly terminated?: boolean;
+  readonly collected?: Collected;
   /** The limit of all its processes together, for which the kernel killed some; null: it killed none. */
   readonly outOfMemoryAtBytes: number | null;
   /** Why it was ended for what it kept on disk; null: it wasn't. */
@@ -93,6 +126,10 @@ export interface LaunchedProcess {
   readonly isolation: Isolation;
   /** What it has written so far, from byte `offset` of what is kept. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
+  /** Sends SIGTERM. False if the program has already exited. Absent if the driver cannot send it. */
+  terminate?(): boolean;
+  /** Resolves when its processes are gone, before its outputs are collected. @default `ended` */
+  readonly exited?: Promise<unknown>;
   /** Resolves once it is swept; never rejects. Null: nobody knows how it ended. */
   readonly ended: Promise<ProcessEnd | null>;
 }

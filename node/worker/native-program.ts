@@ -6,10 +6,16 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Ending, Refusal } from '../launcher/frames.ts';
 import type { NativeLauncher, NativeProgram } from '../launcher/native-launcher.ts';
 import { liesNoExec } from '../no-exec.ts';
-import type { RunCgroup } from './isolation/run-cgroup.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder, ProcessEnd } from './launcher.ts';
-import { ProgramCare } from './program-care.ts';
-import { KILLED, notStarted, type Prepared, type StartDependencies } from './running-program.ts';
+import type { Driver, ProcessSpec } from './exec/driver.ts';
+import {
+  KILLED,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  type ProcessEnd,
+} from './launcher.ts';
+import { type CareDependencies, type CaredProgram, ProgramCare } from './program-care.ts';
 import { countsFileOf } from './work-directory.ts';
 
 /** As a shell tells of a program that isn't there, and of one that can't be run (POSIX, 2.8.2). */
@@ -21,26 +27,31 @@ export interface NativeProcess extends LaunchedProcess {
   readonly program: NativeProgram;
 }
 
+export function nativeDriver(launcher: NativeLauncher, dependencies: Omit<CareDependencies, 'kill'>): Driver {
+  return {
+    capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
+    start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }),
+  };
+}
+
 /** A failure leaves nothing running. Throws when the machine has no room for a control group. */
-export async function startNatively(
+async function startNatively(
   launcher: NativeLauncher,
-  prepared: Prepared,
-  dependencies: Omit<StartDependencies, 'pipes' | 'shell'>,
+  prepared: ProcessSpec,
+  dependencies: CareDependencies,
 ): Promise<Outcome<NativeProcess, LaunchFailure>> {
-  const { order, directory, environment, secrets } = prepared;
+  const { order, directory, environment, access } = prepared;
   const { isolator, kill, clock } = dependencies;
   const preparedAtMs = clock.nowMs();
-  const own = { secrets, memoryBytes: order.memoryBytes };
-  const isolated = await isolator.order(order.user, order.cpus, directory, prepared.program, own);
+  const isolated = await isolator.order(order.user, order.cpus, directory, prepared.program, access);
   const group = isolator.createGroup(basename(directory), order.memoryBytes);
   const started = await launcher.start({
     ...isolated,
     environment,
-    input: order.parameters,
+    input: prepared.input,
     outputLimitBytes: order.outputLimitBytes,
-    file: order.entry === undefined ? { source: order.filePath, name: order.fileName } : null,
-    // What an instrument left there is read first.
-    isRemoved: order.instrument == null,
+    file: prepared.file,
+    isRemoved: prepared.mayRemove,
     groupFile: group?.entrance ?? null,
     isHeld: order.enter != null,
     isWarm: prepared.isWarm,
@@ -54,11 +65,18 @@ export async function startNatively(
   const program = started.value;
   const startedAtMs = clock.nowMs();
   const pid = ready.value;
-  const isolation = { ...isolator.describe(order.user), pinned: isolated.cpus.length > 0 };
-  const ended = attend(program, prepared, { pid, group }, dependencies);
+  const isolation = { ...isolator.describe(order.user, access), pinned: isolated.cpus.length > 0 };
+  const state = { isRunning: true, terminated: false };
+  const terminate = (): boolean => {
+    if (!state.isRunning) return false;
+    state.terminated = true;
+    program.terminate();
+    return true;
+  };
+  const ended = attend(program, { ...prepared, pid, group }, state, dependencies);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
-  return succeed({ program, pid, cpus, preparedAtMs, startedAtMs, isolation, output, ended });
+  return succeed({ program, pid, cpus, preparedAtMs, startedAtMs, isolation, output, terminate, ended });
 }
 
 /** Its number, once it is where it belongs and has begun, or could not be executed, which is an end like others. */
@@ -131,11 +149,11 @@ export function whyRefused({ step, errno }: Refusal): string {
 /** From its beginning to the moment when nothing of it is left. */
 async function attend(
   program: NativeProgram,
-  { order, directory, bytes }: Prepared,
-  own: { readonly pid: number; readonly group: RunCgroup | null },
-  dependencies: Omit<StartDependencies, 'pipes' | 'shell'>,
+  cared: CaredProgram,
+  state: { isRunning: boolean; readonly terminated: boolean },
+  dependencies: CareDependencies,
 ): Promise<ProcessEnd | null> {
-  const care = new ProgramCare({ order, directory, bytes, ...own }, dependencies);
+  const care = new ProgramCare(cared, dependencies);
   let killed = false;
   const end = () => {
     killed = true;
@@ -146,10 +164,13 @@ async function attend(
   const begun = await program.begun;
   const ending = begun.ok ? await program.ended : unexecuted(begun.error);
   care.kills.removeEventListener('abort', end);
-  const isNoExec = !begun.ok && (await liesNoExec(directory));
+  state.isRunning = false;
+  const { terminated } = state;
+  const isNoExec = !begun.ok && (await liesNoExec(cared.directory));
   if (ending?.isContained !== true) await care.sweep(null);
   const { outOfMemoryAtBytes, overDisk } = care;
-  const isRemoved = await care.end(ending?.isRemoved);
+  const wasStopped = killed || terminated || ending === null;
+  const isRemoved = await care.end({ isRemoved: ending?.isRemoved === true, wasStopped });
   if (ending === null) return null;
   const { exitStatus, executionTimeNs, usage, isTruncated, isContained } = ending;
   const captured = (stream: 'stdout' | 'stderr') => ({
@@ -157,7 +178,7 @@ async function attend(
     truncated: isTruncated[stream],
   });
   return {
-    ...{ exitStatus, executionTimeNs, usage, killed, outOfMemoryAtBytes, overDisk },
+    ...{ exitStatus, executionTimeNs, usage, killed, terminated, outOfMemoryAtBytes, overDisk },
     isUnexecuted: !begun.ok,
     isNoExec,
     isGone: isContained && isRemoved,

@@ -56,7 +56,7 @@ export class Outbox {
 }
 
 /** Null as soon as `signal` aborts. Leaves no listener: for one, Node would keep a signal made of others for ever. */
-async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T | null> {
+export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T | null> {
   const aborted = Promise.withResolvers<null>();
   const giveUp = () => aborted.resolve(null);
   signal.addEventListener('abort', giveUp, { once: true });

@@ -1,45 +1,40 @@
 /** The real adapter of the process port: Linux processes. */
-import { statSync } from 'node:fs';
 import { realpath, rmdir } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
-import { isValid } from '../../protocols/schema/check.ts';
-import { FileName } from '../../protocols/schema/fields.ts';
+import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { isFull } from '../disk/space.ts';
 import type { NativeLauncher } from '../launcher/native-launcher.ts';
 import type { Clock, Logger } from '../ports.ts';
 import { readMemoryBytes } from '../procfs.ts';
 import { RecentAnswers } from '../recent-answers.ts';
 import { Turns } from '../turns.ts';
-import { unpack } from './archive.ts';
 import { atATime } from './at-a-time.ts';
-import { type CommandFailure, resolveProgram, splitCommand } from './command.ts';
+import { type CommandFailure, resolveProgram } from './command.ts';
 import type { DiskWatch } from './disk-watch.ts';
-import type { Isolator } from './isolation/isolator.ts';
+import type { Driver } from './exec/driver.ts';
+import { execute } from './exec/execute.ts';
 import { openIsolation } from './isolation/open-isolation.ts';
 import { recoverClaims } from './isolation/run-users.ts';
 import { type IsolationOptions, type LentUser, PLAIN } from './isolation/types.ts';
 import { CLAIMS_DIRECTORY, UidClaims } from './isolation/uid-claims.ts';
 import { userSweep } from './isolation/user-sweep.ts';
-import type { LaunchedProcess, Launcher, LaunchFailure, LaunchOrder } from './launcher.ts';
+import {
+  type LaunchedProcess,
+  type Launcher,
+  type LaunchFailure,
+  type LaunchOrder,
+  usesBundle,
+} from './launcher.ts';
 import { Leftovers } from './leftovers.ts';
-import { type NativeProcess, startNatively } from './native-program.ts';
+import { type NativeProcess, nativeDriver } from './native-program.ts';
 import { PipePool } from './pipe-pool.ts';
 import { killAttempt } from './reaper.ts';
-import { KILLED, notStarted, type Prepared, startProgram } from './running-program.ts';
-import { clearSecrets, placeSecrets, removeSecrets } from './secret-files.ts';
+import { spawnDriver } from './running-program.ts';
+import { clearSecrets } from './secret-files.ts';
 import { findLatchShell } from './start-latch.ts';
-import { warmWords } from './warm/shims.ts';
 import { WarmPool } from './warm/warm-pool.ts';
-import {
-  findLeftovers,
-  giveTo,
-  makeWorkDirectory,
-  type Owner,
-  placeTaskFile,
-  tagOf,
-  workDirectoryOf,
-} from './work-directory.ts';
+import { findLeftovers, tagOf, workDirectoryOf } from './work-directory.ts';
+import type { FunctionServices, WorkspaceServices } from './workspace/step.ts';
+import { variablesOf } from './workspace/variables.ts';
 
 export interface ProcessLauncherOptions {
   /** Directory of the working directories; nothing else lives there. */
@@ -56,15 +51,6 @@ export interface ProcessLauncherOptions {
   readonly isolation?: IsolationOptions;
 }
 
-interface Placing {
-  readonly order: LaunchOrder;
-  readonly directory: string;
-  /** That is started. */
-  readonly file: string;
-  readonly owner: Owner;
-  readonly isNative: boolean;
-}
-
 export interface ProcessLauncherDependencies {
   /** Starts the programs. @default null: they are started from here */
   readonly native?: NativeLauncher | null;
@@ -72,21 +58,19 @@ export interface ProcessLauncherDependencies {
   readonly disk?: DiskWatch | null;
   /** Why nothing large may be written now; null: it may. @default it may */
   readonly shortage?: () => string | null;
+  /** Called per run, because the blob store opens after the launcher exists. @default runs that need them fail */
+  readonly functions?: () => FunctionServices;
   readonly clock: Clock;
   readonly logger: Logger;
 }
-
-/** Linux takes no environment variable above 128 KiB (MAX_ARG_STRLEN, execve(2)). */
-const MAX_PARAMETERS_VARIABLE_BYTES = 100 * 1024;
 
 const SWEEPS_AT_A_TIME = 4;
 /** So long a program that was found, or not, is taken to be. */
 const FOUND_MS = 1000;
 
 /** What is found out at the start. */
-interface Ready {
-  readonly isolator: Isolator;
-  readonly shell: string;
+interface Ready extends WorkspaceServices {
+  readonly driver: Driver;
 }
 
 export class ProcessLauncher implements Launcher {
@@ -102,8 +86,6 @@ export class ProcessLauncher implements Launcher {
   #warmed = 0;
   readonly #starts = { cold: 0, warm: 0 };
   #swept: Promise<readonly number[]> | null = null;
-  /** One archive at a time: more would keep the threads that also write the log. */
-  readonly #unpacking = new Turns();
   #ready: Ready | null = null;
 
   constructor(options: ProcessLauncherOptions, dependencies: ProcessLauncherDependencies) {
@@ -140,6 +122,16 @@ export class ProcessLauncher implements Launcher {
     return this.#ready?.isolator.speaksAsDaemon ?? true;
   }
 
+  /** Whether a run that requests network access gets it. */
+  get allowsNetwork(): boolean {
+    return this.#ready?.isolator.allowsNetwork ?? false;
+  }
+
+  /** `root`, if runs are other users without a sandbox, who cannot reach the data directory. Otherwise null. */
+  get openRoot(): string | null {
+    return this.#ready?.isolator.isRootOpen === true ? this.root : null;
+  }
+
   /** @throws IsolationError: the isolation that was asked for can't be had */
   async start(): Promise<void> {
     const { directory, openDirectory = directory, hidden = [], isolation = PLAIN } = this.#options;
@@ -151,7 +143,22 @@ export class ProcessLauncher implements Launcher {
     const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
     await isolator.recoverUsers();
     const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
-    this.#ready = { isolator, shell };
+    const care = { isolator, disk: this.#deps.disk ?? null, clock, logger };
+    const driver =
+      isolator.launcher === null
+        ? spawnDriver({ ...care, pipes: this.#pipes, shell })
+        : nativeDriver(isolator.launcher, care);
+    this.#ready = {
+      ...{ isolator, driver, searchPath, clock, logger },
+      capabilities: driver.capabilities,
+      lang: this.#options.lang ?? 'C.UTF-8',
+      diskLimitBytes: isolation.limits.fileBytes,
+      leftovers: this.#leftovers,
+      unpacking: new Turns(),
+      shortage: this.#deps.shortage ?? (() => null),
+      functions: this.#deps.functions ?? noFunctions,
+      findProgram: (name) => this.#found.of(name, () => resolveProgram(name, searchPath, '/')),
+    };
     for (const note of isolator.notes) logger.warn({}, note);
     logger.info({ isolation: isolator.describe(null) }, 'programs are isolated');
   }
@@ -209,10 +216,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   async launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
-    // What a run has of its own, such as secrets, a process that stands ready can't be given any more.
-    const mayBeWarm = (order.warm ?? 0) > 0 && order.instrument == null && order.secrets.length === 0;
-    // Where only bubblewrap makes a sandbox, the launcher starts no programs.
-    const pool = mayBeWarm && this.#ready?.isolator.launcher != null ? this.#warm : null;
+    const pool = mayBeWarm(order) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
     const launched = (await pool?.launch(order, kill)) ?? (await this.#launch(order, kill));
     if (!launched.ok) return launched;
     this.#starts[launched.value.isWarm ? 'warm' : 'cold'] += 1;
@@ -240,141 +244,7 @@ export class ProcessLauncher implements Launcher {
     isWarm = false,
   ): Promise<Outcome<LaunchedProcess | NativeProcess, LaunchFailure>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
-    const { isolator } = this.#ready;
-    let directory: string | null = null;
-    let started = false;
-    try {
-      if (!isValid(FileName, order.fileName)) {
-        return fail({ code: 'BAD_COMMAND', message: 'the name of the file is not usable as a file name' });
-      }
-      directory = await makeWorkDirectory(isolator.root, order.runId, order.attempt);
-      const prepared = await this.#prepare(order, directory, isolator, isWarm);
-      if (!prepared.ok) return prepared;
-      if (kill.aborted) return fail(KILLED);
-      const { disk = null } = this.#deps;
-      const own = { disk, pipes: this.#pipes, leftovers: this.#leftovers };
-      const dependencies = { ...this.#deps, ...this.#ready, ...own, kill };
-      const { launcher: native } = isolator;
-      const program =
-        native === null
-          ? await startProgram(prepared.value, dependencies)
-          : await startNatively(native, prepared.value, dependencies);
-      started = program.ok;
-      return program;
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      if (isFull(error)) return fail({ code: 'NO_ROOM', message: `the disk of the node is full: ${reason}` });
-      return notStarted(`the program could not be started: ${reason}; free memory on the node`);
-    } finally {
-      if (directory !== null && !started) {
-        await removeSecrets(directory);
-        await this.#leftovers.remove(directory);
-      }
-    }
-  }
-
-  async #prepare(
-    order: LaunchOrder,
-    directory: string,
-    isolator: Isolator,
-    isWarm: boolean,
-  ): Promise<Outcome<Prepared, LaunchFailure>> {
-    const words = splitCommand(order.command);
-    if (!words.ok) return words;
-    const [name = '', ...args] = words.value;
-    const owner = isolator.ownerOf(order.user);
-    const file = join(directory, order.entry ?? order.fileName);
-    const placing = this.#place({ order, directory, file, owner, isNative: isolator.launcher !== null });
-    // Its command may be in the archive.
-    if (order.entry !== undefined) await placing;
-    const allows = (path: string) => isolator.allows(order.user, path, directory);
-    const [placed, found] = await Promise.all([placing, this.#find(name, directory, file, allows)]);
-    if (!placed.ok) return placed;
-    if (!found.ok) return found;
-    const command = isWarm
-      ? warmWords([found.value, ...args], file)
-      : ([found.value, ...args, file, String(order.inputSize)] as const);
-    if (command === null) return notStarted('nobody knows how to make such a program ready');
-    const measured = order.instrument
-      ? await order.instrument.wrap(command, directory, owner, isolator.launcher !== null)
-      : command;
-    const program = isolator.launcher === null ? await this.#withVariables(order, measured) : measured;
-    if (isolator.launcher === null || order.entry !== undefined) await giveTo(owner, directory);
-    const secrets = order.secrets.length === 0 ? null : await placeSecrets(directory, order.secrets, owner);
-    const environment = {
-      ...this.#environment(order, directory),
-      ...(secrets !== null && { FSCHED_SECRETS_DIR: isolator.shownSecrets(secrets) }),
-    };
-    return succeed({ order, directory, program, environment, bytes: placed.value, secrets, isWarm });
-  }
-
-  /** What the directory has before the program starts, bytes. The launcher of the node copies a file itself. */
-  async #place({
-    order,
-    directory,
-    file,
-    owner,
-    isNative,
-  }: Placing): Promise<Outcome<number, LaunchFailure>> {
-    const { entry, filePath: path, fileName } = order;
-    if (entry === undefined) {
-      // Whoever gave the path has just looked at it: this waits for no disk, and a thread would take longer.
-      const { size } = statSync(path);
-      if (!isNative) await placeTaskFile(path, file, owner);
-      return succeed(size);
-    }
-    const check = () => {
-      const shortage = this.#deps.shortage?.() ?? null;
-      if (shortage !== null) throw Object.assign(new Error(shortage), { code: 'ENOSPC' });
-    };
-    const unpacked = await this.#unpacking.take(() =>
-      unpack({ path, fileName, entry, directory, owner, check }),
-    );
-    return unpacked.ok
-      ? succeed(unpacked.value.bytes)
-      : fail({ code: 'BAD_COMMAND', message: unpacked.error });
-  }
-
-  /** @param file of the task, which will be there when its program starts */
-  async #find(
-    name: string,
-    directory: string,
-    file: string,
-    allows: (path: string) => boolean,
-  ): Promise<Outcome<string, CommandFailure>> {
-    if (!name.includes('/'))
-      return this.#found.of(name, () => resolveProgram(name, this.#searchPath, directory));
-    return resolve(directory, name) === file
-      ? succeed(file)
-      : resolveProgram(name, this.#searchPath, directory, allows);
-  }
-
-  /**
-   * Without the launcher of the node a program is started by others, which may have the daemon's rights: what the task's
-   * variables could make of these, they shall not see.
-   */
-  async #withVariables(
-    { environment = [] }: LaunchOrder,
-    program: readonly [string, ...string[]],
-  ): Promise<readonly [string, ...string[]]> {
-    if (environment.length === 0) return program;
-    const env = await this.#found.of('env', () => resolveProgram('env', this.#searchPath, '/'));
-    if (!env.ok) throw new Error(env.error.message);
-    return [env.value, ...environment.map(({ name, value }) => `${name}=${value}`), ...program];
-  }
-
-  /** The environment of a program: these variables and no others. */
-  #environment(order: LaunchOrder, directory: string): Record<string, string> {
-    const isNative = this.#ready?.isolator.launcher != null;
-    const own = isNative ? (order.environment ?? []).map(({ name, value }) => [name, value]) : [];
-    return {
-      PATH: this.#searchPath,
-      HOME: directory,
-      TMPDIR: directory,
-      LANG: this.#options.lang ?? 'C.UTF-8',
-      ...Object.fromEntries(own),
-      ...variablesOf(order),
-    };
+    return execute({ order, kill, isWarm }, this.#ready.driver, this.#ready);
   }
 
   /** Before any directory: what lives of a user could stop all that removes its files. */
@@ -403,29 +273,14 @@ export class ProcessLauncher implements Launcher {
   }
 }
 
-/** What tells a program of its run. */
-function variablesOf({
-  runId,
-  attempt,
-  taskId,
-  inputSize,
-  parameters,
-  traceparent,
-}: LaunchOrder): Record<string, string> {
-  return {
-    // As OpenTelemetry has it for processes that one starts.
-    ...(traceparent !== undefined && { TRACEPARENT: traceparent }),
-    FSCHED_RUN_ID: runId,
-    FSCHED_ATTEMPT: String(attempt),
-    FSCHED_TASK_ID: taskId,
-    FSCHED_INPUT_SIZE: String(inputSize),
-    ...(parameters !== null && parametersVariables(parameters)),
-  };
+/** A pre-warmed process already has its sandbox, files and arguments, so it only serves runs that change none. */
+function mayBeWarm(order: LaunchOrder): boolean {
+  const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
+  if (warm === 0 || instrument != null || usesBundle(order)) return false;
+  const hasFiles = [secrets, inputs, outputs].some((list) => list.length > 0);
+  return !hasFiles && args === undefined && network === undefined && graceMs === 0;
 }
 
-/** Where the text is too large for a variable, its size says that there is one: on standard input. */
-function parametersVariables(parameters: string): Record<string, string> {
-  const bytes = Buffer.byteLength(parameters);
-  const size = { FSCHED_PARAMETERS_BYTES: String(bytes) };
-  return bytes > MAX_PARAMETERS_VARIABLE_BYTES ? size : { ...size, FSCHED_PARAMETERS: parameters };
+function noFunctions(): never {
+  throw new Error('this worker has no bundle cache or blob store');
 }

@@ -1,18 +1,12 @@
 /** What is done beside a program, however it was started: who may end it, and what goes when it is over. */
 import type { Clock, Logger } from '../ports.ts';
 import type { DiskWatch } from './disk-watch.ts';
+import type { ProcessExit, ProcessSpec } from './exec/driver.ts';
 import type { Isolator } from './isolation/isolator.ts';
 import type { RunCgroup } from './isolation/run-cgroup.ts';
-import type { LaunchOrder } from './launcher.ts';
-import type { Leftovers } from './leftovers.ts';
 import { type AttemptMarks, killAttempt } from './reaper.ts';
-import { removeSecrets } from './secret-files.ts';
 
-export interface CaredProgram {
-  readonly order: LaunchOrder;
-  readonly directory: string;
-  /** What was put into the directory. */
-  readonly bytes: number;
+export interface CaredProgram extends ProcessSpec {
   readonly pid: number;
   /** Its control group; null without one. */
   readonly group: RunCgroup | null;
@@ -23,7 +17,6 @@ export interface CareDependencies {
   readonly kill: AbortSignal;
   /** Null: what it keeps on disk isn't watched. */
   readonly disk: DiskWatch | null;
-  readonly leftovers: Leftovers;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -39,7 +32,7 @@ export class ProgramCare {
   constructor(program: CaredProgram, dependencies: CareDependencies) {
     this.#program = program;
     this.#deps = dependencies;
-    const { order, directory, bytes, pid, group } = program;
+    const { order, directory, bytes, allowance, pid, group } = program;
     const { disk, isolator, kill } = dependencies;
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
@@ -50,6 +43,7 @@ export class ProgramCare {
       reachesShared: !isolator.sandboxed,
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
+      allowance,
       end: (why) => {
         this.#overDisk = why;
         full.abort();
@@ -86,26 +80,11 @@ export class ProgramCare {
     }
   }
 
-  /**
-   * Removes what belonged to it, once nothing of it is alive. Whether its directory is out of the way.
-   * @param isRemoved whether that is gone already
-   */
-  async end(isRemoved = false): Promise<boolean> {
-    const { order, directory, group } = this.#program;
-    await Promise.all([
-      group?.remove(),
-      order.instrument?.collect(directory),
-      order.secrets.length === 0 ? null : this.#removeSecrets(),
-    ]);
-    const isAway = isRemoved || (await this.#deps.leftovers.remove(directory));
+  /** Removes what belonged to it, once nothing of it is alive. Whether its directory is out of the way. */
+  async end(exit: ProcessExit): Promise<boolean> {
+    const { group, onExit } = this.#program;
+    const [isAway] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();
     return isAway;
-  }
-
-  async #removeSecrets(): Promise<void> {
-    const { order, directory } = this.#program;
-    await removeSecrets(directory).catch((error: unknown) => {
-      this.#deps.logger.error({ err: error, runId: order.runId }, 'secrets of a run could not be removed');
-    });
   }
 }

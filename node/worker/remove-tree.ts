@@ -3,7 +3,7 @@
  * nothing in there is reached by a path that it could bend, and what is more than a few files is removed with its
  * owner's rights, never with root's.
  */
-import { constants, type Stats } from 'node:fs';
+import { constants, fstatSync, type Stats } from 'node:fs';
 import { chmod, type FileHandle, lstat, open, opendir, rmdir, unlink } from 'node:fs/promises';
 import { actAs } from './act-as.ts';
 
@@ -22,7 +22,7 @@ export async function removeTree(path: string): Promise<void> {
   if (found === null) return;
   if (!found.isDirectory()) return void (await unlink(path).catch(nullIfGone));
   const isGone =
-    (await removeFew(path)) &&
+    (await removeFew(path, found.uid, { left: FEW })) &&
     (await rmdir(path)
       .then(() => true)
       .catch(() => false));
@@ -31,8 +31,8 @@ export async function removeTree(path: string): Promise<void> {
   await rmdir(path).catch(nullIfGone);
 }
 
-/** True when nothing is left: a few files and no directories were all. */
-async function removeFew(path: string): Promise<boolean> {
+/** True when nothing is left: a few files, and directories of the user `uid`, were all. */
+async function removeFew(path: string, uid: number, budget: { left: number }): Promise<boolean> {
   const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = constants;
   let folder: FileHandle;
   try {
@@ -43,10 +43,13 @@ async function removeFew(path: string): Promise<boolean> {
   try {
     // By its descriptor: what has the name of a file now is removed itself, whatever it was a moment ago.
     const inside = `/proc/self/fd/${folder.fd}`;
-    let left = FEW;
+    if (fstatSync(folder.fd).uid !== uid) return false;
     for await (const entry of await opendir(inside)) {
-      if (entry.isDirectory() || left-- === 0) return false;
-      await unlink(`${inside}/${entry.name}`);
+      if (budget.left-- === 0) return false;
+      const child = `${inside}/${entry.name}`;
+      if (!entry.isDirectory()) await unlink(child);
+      else if (await removeFew(child, uid, budget)) await rmdir(child);
+      else return false;
     }
     return true;
   } catch {

@@ -4,7 +4,7 @@ import { setImmediate as breathe } from 'node:timers/promises';
 import { orNull } from '../or-null.ts';
 import { listProcesses, readOwner, readWrittenBytes } from '../procfs.ts';
 import { atATime } from './at-a-time.ts';
-import { type Bounds, type Count, measureTree, measureUnlinked } from './disk-usage.ts';
+import { type Bounds, type Count, type DiskUsage, measureTree, measureUnlinked } from './disk-usage.ts';
 import { SHARED_DIRECTORIES } from './isolation/shared-places.ts';
 import type { SharedCensus } from './shared-usage.ts';
 
@@ -23,6 +23,8 @@ export interface MeasuredRun {
   readonly reachesShared: boolean;
   /** What its control group has written to disks; 0 where nobody counts that. */
   readonly readWrittenBytes: () => number;
+  /** Added to the limits of the node, for its inputs and outputs. */
+  readonly allowance?: DiskUsage;
 }
 
 /** Files of /proc are read synchronously, so many in a row. */
@@ -65,8 +67,11 @@ export class RunCensus {
   }
 
   async #count(root: string, run: MeasuredRun, pids: readonly number[]): Promise<RunUsage | null> {
+    const { files } = this.#bounds;
+    const extra = run.allowance?.files ?? 0;
+    const ms = extra > (files ?? 0) ? LIMIT_MS.unlimited : this.#bounds.ms;
     const [tree, unlinked, written] = await Promise.all([
-      measureTree(root, run.name, this.#bounds),
+      measureTree(root, run.name, { files: files === null ? null : files + extra, ms }),
       measureUnlinked(
         pids,
         devicesOf([root, ...(run.reachesShared ? SHARED_DIRECTORIES : [])]),

@@ -7,46 +7,29 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import type { Readable } from 'node:stream';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../ports.ts';
 import { readProcess } from '../procfs.ts';
 import { startProcess } from '../start-process.ts';
 import { Capture } from './capture.ts';
-import type { DiskWatch } from './disk-watch.ts';
-import type { Isolator } from './isolation/isolator.ts';
+import type { Driver, ProcessSpec } from './exec/driver.ts';
 import type { RunCgroup } from './isolation/run-cgroup.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder, ProcessEnd } from './launcher.ts';
-import type { Leftovers } from './leftovers.ts';
+import {
+  KILLED,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  type ProcessEnd,
+} from './launcher.ts';
 import type { PipePool } from './pipe-pool.ts';
-import { ProgramCare } from './program-care.ts';
+import { type CareDependencies, ProgramCare } from './program-care.ts';
 import { type OutputPipe, openStreams, type ProgramStreams } from './program-streams.ts';
 import { latched, StartLatch } from './start-latch.ts';
 import { recordRoot } from './work-directory.ts';
 
-/** What stands ready in the working directory. */
-export interface Prepared {
-  readonly order: LaunchOrder;
-  readonly directory: string;
-  readonly program: readonly [string, ...string[]];
-  readonly environment: Readonly<Record<string, string>>;
-  /** Directory of its secrets; null: it has none. */
-  readonly secrets: string | null;
-  /** What was put into the directory. */
-  readonly bytes: number;
-  /** Whether it only makes itself ready for a run, and then waits for one. */
-  readonly isWarm: boolean;
-}
-
-export interface StartDependencies {
-  readonly isolator: Isolator;
+interface StartDependencies extends CareDependencies {
   readonly pipes: PipePool;
   /** Path of a shell that can wait as a latch. */
   readonly shell: string;
-  readonly kill: AbortSignal;
-  /** Null: what it keeps on disk isn't watched. */
-  readonly disk: DiskWatch | null;
-  readonly leftovers: Leftovers;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Spawned {
@@ -60,14 +43,13 @@ interface Spawned {
 
 type Exit = Pick<ProcessEnd, 'exitStatus' | 'signal' | 'executionTimeNs' | 'killed'>;
 
-export const KILLED: LaunchFailure = { code: 'KILLED', message: 'it was killed before it started' };
-
-export const notStarted = (message: string): Outcome<never, LaunchFailure> =>
-  fail({ code: 'NOT_STARTED', message });
+export function spawnDriver(dependencies: Omit<StartDependencies, 'kill'>): Driver {
+  return { capabilities: new Set(), start: (spec, kill) => startProgram(spec, { ...dependencies, kill }) };
+}
 
 /** A failure leaves nothing running. Throws when descriptors, processes or memory run out. */
-export async function startProgram(
-  prepared: Prepared,
+async function startProgram(
+  prepared: ProcessSpec,
   dependencies: StartDependencies,
 ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
   const { order } = prepared;
@@ -91,17 +73,16 @@ export async function startProgram(
     latch.release();
   }
   const cpus = isolator.pins ? order.cpus : [];
-  const isolation = { ...isolator.describe(order.user), pinned: cpus.length > 0 };
+  const isolation = { ...isolator.describe(order.user, prepared.access), pinned: cpus.length > 0 };
   return succeed({ pid, cpus, preparedAtMs, startedAtMs, isolation, ...running });
 }
 
 /** Behind a latch, when there is something to be done before the program's first instruction. */
 async function spawnProgram(
-  { order, directory, program, environment, secrets }: Prepared,
+  { order, directory, program, environment, access, input }: ProcessSpec,
   { isolator, pipes, shell }: StartDependencies,
 ): Promise<Spawned> {
-  const own = { secrets, memoryBytes: order.memoryBytes };
-  const words = await isolator.wrap(order.user, order.cpus, directory, program, own);
+  const words = await isolator.wrap(order.user, order.cpus, directory, program, access);
   const group = isolator.createGroup(basename(directory), order.memoryBytes);
   const held = group !== null || order.enter != null;
   const [file, ...args] = held ? latched(shell, words) : words;
@@ -109,14 +90,14 @@ async function spawnProgram(
   try {
     streams = await openStreams(pipes, {
       inputPath: `${directory}.in`,
-      input: order.parameters,
+      input,
       owner: isolator.ownerOf(order.user),
       latched: held,
       filterFd: isolator.openFilter(),
     });
     const stdio = [...streams.stdio];
     // In a session and process group of its own.
-    const options = { cwd: directory, env: environment, detached: true, stdio };
+    const options = { cwd: access.cwd ?? directory, env: environment, detached: true, stdio };
     const started = await startProcess(() => spawn(file, args, options));
     if (!started.ok) throw started.error;
     const child = started.value;
@@ -147,12 +128,13 @@ async function enter(
 }
 
 function supervise(
-  { order, directory, bytes }: Prepared,
+  spec: ProcessSpec,
   { child, pid, streams, group }: Spawned,
   dependencies: StartDependencies,
   startedAtNs: () => bigint,
 ): Pick<LaunchedProcess, 'output' | 'ended'> {
   const { isolator, clock, logger } = dependencies;
+  const { order, directory } = spec;
   const { runId, outputLimitBytes } = order;
   const captureOf = (pipe: OutputPipe | null, made: Readable | null): Capture =>
     pipe === null
@@ -165,7 +147,7 @@ function supervise(
   const recorded = recordRoot(directory, root).catch((error: unknown) => {
     logger.warn({ err: error, runId }, 'process of a run could not be recorded');
   });
-  const care = new ProgramCare({ order, directory, bytes, pid, group }, dependencies);
+  const care = new ProgramCare({ ...spec, pid, group }, dependencies);
   const sweep = () => care.sweep(root);
   let killing: Promise<unknown> = Promise.resolve();
   const exited = watchExit(child, care.kills, startedAtNs, isolator.sandboxed, () => {
@@ -179,7 +161,7 @@ function supervise(
     const [out, err] = await Promise.all([
       stdout.drain(clock),
       stderr.drain(clock),
-      recorded.then(() => care.end()),
+      recorded.then(() => care.end({ isRemoved: false, wasStopped: exit.killed })),
     ]);
     return {
       ...exit,

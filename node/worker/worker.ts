@@ -1,4 +1,5 @@
 /** Carries out the attempts that masters dispatch to this node, inside the ways that they reserve. */
+
 import type {
   AttemptReport,
   Dispatch,
@@ -13,12 +14,13 @@ import type { Partitions } from '../llc/partitions/types.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
+import { Allocation } from './allocation.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { sound } from './attempt-report.ts';
 import { describeCapacity, type WorkerCapacity } from './capacity.ts';
 import { Company } from './company.ts';
 import { Fences, isNewer } from './fences.ts';
-import type { Launcher } from './launcher.ts';
+import { type Launcher, usesBundle } from './launcher.ts';
 import { type Delivery, Outbox } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
 
@@ -140,6 +142,7 @@ export class Worker implements AsyncDisposable {
     if (shortage !== null) return refuse('DISK_FULL', shortage);
     const attempt = new Attempt(dispatch, domain, {
       ...this.#deps,
+      allocation: new Allocation(dispatch, this.#deps),
       company: this.#company,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
     });
@@ -191,25 +194,28 @@ export class Worker implements AsyncDisposable {
     await Promise.all(older.map((other) => other.gone));
     const noWays = attempt.abandoned.aborted
       ? null
-      : await attempt.trace.step('partition', () => this.#acquire(attempt), messageOf);
+      : await attempt.trace.step('partition', () => attempt.allocation.acquireWays(), messageOf);
     if (noWays !== null) return this.#decline(attempt, noWays);
     // Both wait for the disk, however shortly: at once.
     const [noUser, file] = attempt.abandoned.aborted
       ? [null, null]
       : await Promise.all([
-          this.#lendUser(attempt),
-          attempt.trace.step(
-            'file',
-            () => this.#fetch(attempt),
-            (path) => (path === null ? 'nobody has it' : null),
-          ),
+          attempt.allocation.acquireUser(),
+          // A bundle may take minutes to fetch, so the workspace gets it after the dispatch is acknowledged.
+          usesBundle(dispatch)
+            ? null
+            : attempt.trace.step(
+                'file',
+                () => this.#fetch(attempt),
+                (path) => (path === null ? 'nobody has it' : null),
+              ),
         ]);
     if (noUser !== null) return this.#decline(attempt, noUser);
     if (attempt.abandoned.aborted) {
       const code = this.#state === 'running' ? 'STALE' : 'STOPPING';
       return this.#decline(attempt, { code, message: 'the attempt was given up before it started' });
     }
-    if (file === null) {
+    if (file === null && !usesBundle(dispatch)) {
       const message = `the file of task ${dispatch.taskId} is neither here nor to be had from another member`;
       return this.#decline(attempt, { code: 'NO_TASK_FILE', message });
     }
@@ -224,27 +230,6 @@ export class Worker implements AsyncDisposable {
     return fail(refusal);
   }
 
-  /** Null, or why not. */
-  async #acquire(attempt: Attempt): Promise<DispatchRefusal | null> {
-    const acquired = await this.#deps.partitions.acquire(attempt.dispatch);
-    if (!acquired.ok) {
-      const { code, message } = acquired.error;
-      return { code: code === 'BAD_WAYS' ? 'FULL' : code, message };
-    }
-    attempt.lease = acquired.value;
-    this.#deps.onChange();
-    return null;
-  }
-
-  /** Null, or why not. */
-  async #lendUser(attempt: Attempt): Promise<DispatchRefusal | null> {
-    const { runId, attempt: number } = attempt.dispatch;
-    const lent = await this.#deps.launcher.lendUser(runId, number);
-    if (!lent.ok) return { code: 'FULL', message: lent.error };
-    attempt.user = lent.value;
-    return null;
-  }
-
   async #fetch(attempt: Attempt): Promise<string | null> {
     try {
       return await this.#deps.taskFile(attempt.dispatch, attempt.abandoned);
@@ -254,7 +239,7 @@ export class Worker implements AsyncDisposable {
     }
   }
 
-  async #carryOut(attempt: Attempt, file: string): Promise<void> {
+  async #carryOut(attempt: Attempt, file: string | null): Promise<void> {
     let told: AttemptReport | null = null;
     try {
       const ended = await attempt.carryOut(file, this.#outputLimitBytes);
@@ -266,7 +251,7 @@ export class Worker implements AsyncDisposable {
       const report = sound(ended);
       told = report;
       attempt.phase = 'reporting';
-      await this.#release(attempt);
+      await attempt.allocation.releaseWays();
       const { runId, attempt: number, state } = report;
       const deliver = () => this.#outbox.send(report, attempt.abandoned);
       const delivery = await attempt.trace.step('result', deliver);
@@ -279,24 +264,10 @@ export class Worker implements AsyncDisposable {
     }
   }
 
-  async #release(attempt: Attempt): Promise<void> {
-    const { lease } = attempt;
-    if (lease === null) return;
-    attempt.lease = null;
-    await this.#deps.partitions.release(lease);
-    this.#deps.onChange();
-  }
-
   async #drop(attempt: Attempt): Promise<void> {
-    try {
-      await this.#release(attempt);
-    } catch (error) {
-      this.#deps.logger.error({ err: error, runId: attempt.dispatch.runId }, 'ways could not be given back');
-    } finally {
-      await attempt.user?.release(attempt.isGone);
-      this.#attempts.delete(attempt);
-      attempt.markGone();
-    }
+    await attempt.allocation.release(attempt.isGone);
+    this.#attempts.delete(attempt);
+    attempt.markGone();
   }
 
   /** Of two terms' attempts with the same number the one that wasn't given up. */

@@ -6,3 +6,6 @@ await import('./worker/unpacked-run.test.ts');
 await import('./isolation/isolation.test.ts');
 await import('./isolation/sandbox.test.ts');
 await import('./isolation/view.test.ts');
+await import('./worker/deployed-run.test.ts');
+await import('./worker/run-files.test.ts');
+await import('./worker/run-settings.test.ts');

@@ -1,12 +1,15 @@
 /** The words and the groups that isolate each program, of what this machine was found to give. */
+
 import { readFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import type { Isolation } from '../../../protocols/schema/run.ts';
-import type { ProgramOrder } from '../../launcher/frames.ts';
+import type { ProgramOrder, View } from '../../launcher/frames.ts';
 import type { NativeLauncher } from '../../launcher/native-launcher.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
 import { orNull } from '../../or-null.ts';
 import { countTasks } from '../../procfs.ts';
 import type { ExecChain } from '../exec-chain.ts';
+import { giveTo } from '../work-directory.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
 import { isInside } from './installation.ts';
 import { reach } from './reach.ts';
@@ -14,7 +17,7 @@ import type { RunCgroup } from './run-cgroup.ts';
 import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
 import { type Sandbox, SHOWN_SECRETS } from './sandbox.ts';
-import type { IsolationOptions, LentUser, RunUser } from './types.ts';
+import type { IsolationOptions, LentUser, RunAccess, RunUser } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
 
 export interface IsolationParts {
@@ -25,14 +28,6 @@ export interface IsolationParts {
   readonly users: RunUsers;
   readonly sandbox: Sandbox | null;
   readonly cgroups: CgroupTree | null;
-}
-
-/** What one program has and others don't. */
-interface OwnThings {
-  /** Directory of its secrets; null: it has none. */
-  readonly secrets?: string | null;
-  /** Memory that is kept for it. Absent: none. */
-  readonly memoryBytes?: number | undefined;
 }
 
 /** What bubblewrap itself adds inside its user namespace. */
@@ -87,6 +82,11 @@ export class Isolator implements AsyncDisposable {
     return this.sandboxed ? SHOWN_SECRETS : directory;
   }
 
+  /** Whether runs reach `root` through the file system of the node, as other users than the daemon. */
+  get isRootOpen(): boolean {
+    return this.#changesUser && !this.sandboxed;
+  }
+
   get sandboxed(): boolean {
     return this.#parts.sandbox !== null;
   }
@@ -113,16 +113,16 @@ export class Isolator implements AsyncDisposable {
     cpus: readonly number[],
     directory: string,
     words: readonly [string, ...string[]],
-    { secrets = null, memoryBytes }: OwnThings = {},
+    access: RunAccess = {},
   ): Promise<Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>> {
     const { sandbox } = this.#parts;
     return {
       words,
-      directory,
+      directory: access.cwd ?? directory,
       cpus,
       user: this.ownerOf(lent),
-      limits: await this.#limits(lent, memoryBytes),
-      view: sandbox?.view(directory, words[0], secrets) ?? null,
+      limits: await this.#limits(lent, access),
+      view: await this.#view(lent, directory, words[0], access),
       filter: sandbox?.filter ?? null,
     };
   }
@@ -133,10 +133,10 @@ export class Isolator implements AsyncDisposable {
     cpus: readonly number[],
     directory: string,
     program: readonly [string, ...string[]],
-    { secrets = null, memoryBytes }: OwnThings = {},
+    access: RunAccess = {},
   ): Promise<readonly [string, ...string[]]> {
     const { chain, sandbox } = this.#parts;
-    const view = sandbox?.view(directory, program[0], secrets) ?? null;
+    const view = await this.#view(lent, directory, program[0], access);
     const by = (tool: string | null, args: readonly string[]) =>
       tool === null || args.length === 0 ? [] : [tool, ...args];
     // Limits inside the sandbox, whose user namespace counts its own processes only; and before the user changes, since
@@ -148,7 +148,7 @@ export class Isolator implements AsyncDisposable {
         : [sandbox.program, ...view.shared, ...view.own, '--']),
       ...by(
         chain.prlimit,
-        [...(await this.#limits(lent, memoryBytes))].map(([name, value]) => `--${name}=${value}:${value}`),
+        [...(await this.#limits(lent, access))].map(([name, value]) => `--${name}=${value}:${value}`),
       ),
       ...by(chain.setpriv, this.#privileges(lent)),
       ...program,
@@ -172,8 +172,13 @@ export class Isolator implements AsyncDisposable {
     return !this.#changesUser && (this.#parts.sandbox === null || this.#options.sandboxNetwork);
   }
 
+  /** Whether a run that requests network access gets it. Without a sandbox every run has it. */
+  get allowsNetwork(): boolean {
+    return !this.sandboxed || this.#options.sandboxNetwork || this.#options.allowNetwork === true;
+  }
+
   /** What a run has; without a user, what all have. */
-  describe(lent: LentUser | null): Omit<Isolation, 'pinned'> {
+  describe(lent: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
     const { limits, sandboxNetwork } = this.#options;
     const limited = Object.values(limits).some((limit) => limit !== null);
@@ -185,7 +190,7 @@ export class Isolator implements AsyncDisposable {
       limits: cgroups?.limits === true ? 'cgroup' : byTool,
       sandbox: sandbox === null ? 'none' : sandbox.program === null ? 'launcher' : 'bubblewrap',
       seccomp: sandbox !== null && sandbox.filter !== null,
-      network: sandbox === null || sandboxNetwork,
+      network: sandbox === null || (access.network ?? sandboxNetwork),
     };
   }
 
@@ -202,6 +207,16 @@ export class Isolator implements AsyncDisposable {
     await this.#parts.cgroups?.close();
   }
 
+  async #view(lent: LentUser, directory: string, program: string, access: RunAccess): Promise<View | null> {
+    const view = this.#parts.sandbox?.view(directory, program, access) ?? null;
+    // Only the daemon can reach the run directory until the sandbox exists.
+    for (const parent of view?.mountParents ?? []) {
+      await mkdir(parent);
+      await giveTo(this.ownerOf(lent), parent);
+    }
+    return view;
+  }
+
   /** Arguments for `setpriv`; none where nothing is to change. */
   #privileges({ user }: LentUser): string[] {
     // Bubblewrap itself takes away new privileges, and dies with the daemon.
@@ -216,17 +231,17 @@ export class Isolator implements AsyncDisposable {
    * Limits that the kernel holds per process or per user (getrlimit(2)), by the names of prlimit(1); control groups hold
    * more. Core files are never written: they would hold memory of the program, and fill the disk.
    */
-  async #limits(lent: LentUser, kept?: number): Promise<ReadonlyMap<string, number>> {
+  async #limits(lent: LentUser, access: RunAccess): Promise<ReadonlyMap<string, number>> {
     const { openFiles, processes, fileBytes } = this.#options.limits;
     const limits: [string, number | null][] = [
       ['core', 0],
-      ['fsize', fileBytes],
-      ['nofile', openFiles && Math.min(openFiles, this.#openFilesCeiling)],
+      ['fsize', fileBytes && Math.max(fileBytes, access.fileBytes ?? 0)],
+      ['nofile', openFiles && Math.min(Math.max(openFiles, access.openFiles ?? 0), this.#openFilesCeiling)],
     ];
     if (this.#parts.cgroups?.limits !== true) {
       const counted = processes === null ? null : await this.#countTasks(lent);
       // Not the address space: run-times reserve far more of it than they ever use.
-      limits.push(['data', this.memoryLimitBytes(kept)]);
+      limits.push(['data', this.memoryLimitBytes(access.memoryBytes)]);
       if (processes !== null && counted !== null) limits.push(['nproc', processes + counted]);
     }
     return new Map(limits.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])));

@@ -5,15 +5,17 @@
  * nothing where no control group holds the memory. Where the daemon is root it builds the sandbox with its rights, so that
  * directories closed to the run's user can be shown, and the user changes inside; else in a user namespace.
  */
+
 import { accessSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { delimiter, dirname, isAbsolute, resolve } from 'node:path';
+import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { View } from '../../launcher/frames.ts';
 import { orNull } from '../../or-null.ts';
 import { installationOf, isInside, isSystemPath, type PrivatePlaces } from './installation.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';
 import { FILTER_DESCRIPTOR } from './seccomp/filter.ts';
 import type { FilterFile } from './seccomp/filter-file.ts';
+import { type BundleKind, IsolationError, MOUNT_POINTS, type RunAccess } from './types.ts';
 
 export interface SandboxOptions {
   /** Path of `bwrap`; null: the launcher does its work. */
@@ -61,12 +63,19 @@ const SETTINGS = [
 /** Where programs find their secrets. */
 export const SHOWN_SECRETS = '/run/secrets';
 
+/** Tenants choose programs, so the number of cached option lists needs a bound. */
+const MAX_SHARED_VIEWS = 32;
+
+export interface SandboxView extends View {
+  /** Directories to create for the run's user first. That user could not remove them if the sandbox created them. */
+  readonly mountParents: readonly string[];
+}
+
 export class Sandbox {
   readonly program: string | null;
   readonly #root: string;
-  readonly #base: readonly string[];
-  /** What programs share for which nothing else has to be shown: nearly all. */
-  readonly #common: readonly string[];
+  readonly #options: SandboxOptions;
+  readonly #sharedViews = new Map<string, readonly string[]>();
   readonly #filter: FilterFile | null;
   readonly #shown: readonly string[];
   /** Directories in which programs are looked for: what lies in them is meant to be run. */
@@ -81,8 +90,7 @@ export class Sandbox {
     this.#programs = new Set(entries.map((entry) => resolve(entry)));
     this.#shown = findInstallations(entries, this.#places);
     this.#root = options.root;
-    this.#base = [...namespaces(options), ...system(options.network), ...this.#shown.flatMap(showReadOnly)];
-    this.#common = this.#shared([]);
+    this.#options = options;
   }
 
   /** What is to be its descriptor FILTER_DESCRIPTOR; null: nothing. */
@@ -99,27 +107,88 @@ export class Sandbox {
     this.#filter?.close();
   }
 
-  /** What a program sees that may write in `directory`, where it works, and may read that of its `secrets`. Reads the file system. */
-  view(directory: string, program: string, secrets: string | null): View {
-    const { options, shown } = this.#showProgram(program, directory);
-    // Not where something is shown: to make its name there would be to make it in the directory.
-    const scratch = SCRATCH.filter((place) => ![directory, ...shown].some((path) => isInside(path, place)));
+  /** The file system and namespaces of a program that may write in `directory`. Reads the file system. */
+  view(directory: string, program: string, access: RunAccess): SandboxView {
+    const { secrets, cwd = directory, bundles = {}, readOnly = [], network = this.#options.network } = access;
+    const extra = this.#notYetShown(readOnly);
+    const mounts = Object.entries(bundles).map(
+      ([kind, source]) => [source, MOUNT_POINTS[kind as BundleKind]] as const,
+    );
+    const own = [directory, ...mounts.map(([, target]) => target)];
+    const { options, shown } = this.#showProgram(program, own, extra);
+    const scratch = this.#scratch(directory, access.scratch, shown);
     return {
-      shared: options.length === 0 ? this.#common : this.#shared(options),
+      shared: this.#shared(
+        [...extra.flatMap(showReadOnly), ...options, ...mounts.flatMap(([, target]) => ['--dir', target])],
+        network,
+      ),
       own: [
-        ...(secrets === null ? [] : ['--ro-bind', secrets, SHOWN_SECRETS]),
-        ...scratch.flatMap((place) => ['--bind', directory, place]),
+        ...(secrets === undefined ? [] : ['--ro-bind', secrets, SHOWN_SECRETS]),
+        ...mounts.flatMap((mount) => ['--ro-bind', ...mount]),
+        ...scratch.options,
         // So that nobody sees the names of other programs' directories.
         ...['--tmpfs', this.#root, '--dir', directory, '--remount-ro', this.#root],
-        ...['--bind', directory, directory, '--chdir', directory],
+        ...['--bind', directory, directory, '--chdir', cwd],
       ],
+      mountParents: scratch.mountParents,
     };
   }
 
+  /** Mounts /tmp and its aliases, which may cover other paths that the program must see. */
+  #scratch(
+    directory: string,
+    scratch: string | undefined,
+    shown: readonly string[],
+  ): { readonly options: string[]; readonly mountParents: string[] } {
+    if (scratch === undefined) {
+      // Not where something is shown: to make its name there would be to make it in the directory.
+      const free = SCRATCH.filter((place) => ![directory, ...shown].some((path) => isInside(path, place)));
+      return { options: free.flatMap((place) => ['--bind', directory, place]), mountParents: [] };
+    }
+    const options: string[] = [];
+    const mountParents: string[] = [];
+    for (const place of SCRATCH) {
+      const covered = shown.filter((path) => isInside(path, place));
+      options.push('--bind', scratch, place, ...covered.flatMap(showReadOnly));
+      const parents = [directory, ...covered]
+        .flatMap(parentsOf)
+        .filter((path) => isInside(dirname(path), place));
+      mountParents.push(...parents.map((path) => join(scratch, relative(place, path))));
+    }
+    return { options, mountParents: [...new Set(mountParents)] };
+  }
+
+  /** @throws if a path would expose the data of the node */
+  #notYetShown(paths: readonly string[]): string[] {
+    const shown = [...SETTINGS, ...this.#shown];
+    const wanted = [...new Set(paths.flatMap((path) => [resolveLinks(path), path]))].filter(
+      (path) => !isSystemPath(path) && !shown.some((place) => isInside(path, place)),
+    );
+    const exposing = wanted.find((path) => this.#places.hidden.some((place) => isInside(place, path)));
+    if (exposing !== undefined)
+      throw new IsolationError(
+        'SANDBOX',
+        `the run needs to read ${exposing}, which contains the data directory of the node; move --data-dir out of it`,
+      );
+    return wanted.filter((path) => !wanted.some((other) => other !== path && isInside(path, other)));
+  }
+
   /** All that is mounted for one program later finds its place here, because what holds these names is memory, and closed. */
-  #shared(options: readonly string[]): readonly string[] {
-    const places = [SHOWN_SECRETS, this.#root].flatMap((place) => [...makeParents(place), '--dir', place]);
-    return [...this.#base, ...options, ...places, '--remount-ro', '/dev', '--remount-ro', '/'];
+  #shared(options: readonly string[], network: boolean): readonly string[] {
+    const key = JSON.stringify([network, options]);
+    const known = this.#sharedViews.get(key);
+    if (known !== undefined) return known;
+    const shared = [
+      ...namespaces({ ...this.#options, network }),
+      ...system(network),
+      ...this.#shown.flatMap(showReadOnly),
+      ...options,
+      ...[SHOWN_SECRETS, this.#root].flatMap((place) => [...makeParents(place), '--dir', place]),
+      ...['--remount-ro', '/dev', '--remount-ro', '/'],
+    ];
+    if (this.#sharedViews.size >= MAX_SHARED_VIEWS) this.#sharedViews.clear();
+    this.#sharedViews.set(key, shared);
+    return shared;
   }
 
   /**
@@ -137,10 +206,14 @@ export class Sandbox {
   }
 
   /** A program that is named by its path, or found in a directory whose installation could not be shown. */
-  #showProgram(program: string, directory: string): { readonly options: string[]; readonly shown: string[] } {
-    const shown = [...this.#shown];
+  #showProgram(
+    program: string,
+    own: readonly string[],
+    extra: readonly string[],
+  ): { readonly options: string[]; readonly shown: string[] } {
+    const shown = [...this.#shown, ...extra];
     const options: string[] = [];
-    if (isInside(program, directory)) return { options, shown };
+    if (own.some((place) => isInside(program, place))) return { options, shown };
     const real = resolveLinks(program);
     for (const path of new Set([real, program])) {
       if (isSystemPath(path) || shown.some((place) => isInside(path, place))) continue;

@@ -41,7 +41,34 @@ export interface IsolationOptions {
   readonly sandbox: 'auto' | 'on' | 'off';
   /** Whether programs in the sandbox reach the network. */
   readonly sandboxNetwork: boolean;
+  /** Whether a run that requests network access gets it. @default false */
+  readonly allowNetwork?: boolean;
   readonly limits: RunLimits;
+}
+
+/** Where a sandbox shows the bundles of a deployed function. */
+export const MOUNT_POINTS = { code: '/var/task', environment: '/var/environment' } as const;
+export type BundleKind = keyof typeof MOUNT_POINTS;
+
+/** How the isolation of one run differs from the defaults of the node. */
+export interface RunAccess {
+  /** Directory of its secrets. */
+  secrets?: string;
+  /** Its working directory, inside the run directory. @default the run directory */
+  cwd?: string;
+  /** What it sees as /tmp, inside the run directory. @default the run directory */
+  scratch?: string;
+  /** Unpacked bundles, mounted read-only at MOUNT_POINTS. */
+  bundles?: Partial<Record<BundleKind, string>>;
+  /** Paths of the node that it can read. Never chosen by a tenant. */
+  readOnly?: readonly string[];
+  network?: boolean;
+  /** Memory that is reserved for it. */
+  memoryBytes?: number | undefined;
+  /** Raises the node's limit on the size of one file. */
+  fileBytes?: number;
+  /** Raises the node's limit on open files. */
+  openFiles?: number;
 }
 
 export type IsolationErrorCode = 'USER' | 'SANDBOX' | 'WORK_DIRECTORY';

@@ -199,6 +199,7 @@ describe('the doctor', () => {
     for (const what of ['REST by https', 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
     assert.match((await examined({ memoryLimit: null }))('limits').message, /memory/);
     assert.match((await examined({ foundingTokenTtl: null }))('token expiry').message, /until it is revoked/);
+    assert.equal((await examined({ allowNetwork: true }))('network').state, 'missing');
     assert.equal((await examined({ sandboxNetwork: true }))('network').state, 'missing');
     assert.match((await examined({ allowDial: ['0.0.0.0/0'] }))('network').message, /0\.0\.0\.0\/0/);
     if (process.geteuid?.() === 0)

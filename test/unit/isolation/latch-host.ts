@@ -28,6 +28,8 @@ await launcher.launch(
     command: '/bin/sh',
     inputSize: 1,
     parameters: null,
+    sha256: '0'.repeat(64),
+    timeLimitMs: 60_000,
     secrets: [],
     cpus: [],
     outputLimitBytes: 1000,

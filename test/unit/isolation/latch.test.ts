@@ -51,6 +51,8 @@ async function withLauncher(
           command,
           inputSize: 1,
           parameters: null,
+          sha256: '0'.repeat(64),
+          timeLimitMs: 60_000,
           secrets: [],
           cpus: [],
           outputLimitBytes: 1000,

@@ -147,7 +147,16 @@ test('the end of a run comes, and with it its directory goes, also where no proc
     const kill = new AbortController();
     const order = {
       ...{ runId: 'unkillable', attempt: 1, taskId: 'task', fileName: 'file', filePath, command: 'sh' },
-      ...{ inputSize: 1, parameters: null, secrets: [], user, cpus: [0], outputLimitBytes: 100 },
+      ...{
+        inputSize: 1,
+        parameters: null,
+        sha256: '0'.repeat(64),
+        timeLimitMs: 60_000,
+        secrets: [],
+        user,
+        cpus: [0],
+        outputLimitBytes: 100,
+      },
     };
     const launched = await launcher.launch(order, kill.signal);
     assert.ok(launched.ok);

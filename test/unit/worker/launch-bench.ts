@@ -1,4 +1,5 @@
 /** A worker with real processes in a directory of its own, for tests of what programs do. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -18,6 +19,7 @@ import { type IsolationOptions, PLAIN } from '../../../node/worker/isolation/typ
 import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
 import type { Instrument } from '../../../node/worker/profilers/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';
+import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
@@ -40,12 +42,14 @@ export interface LaunchBenchOptions {
   readonly base?: string;
   /** Of runs that are measured. @default none */
   readonly instrument?: Instrument;
+  readonly functions?: () => FunctionServices;
 }
 
 export class LaunchBench implements AsyncDisposable {
   readonly directory: string;
   readonly domain: LlcDomain;
   readonly worker: Worker;
+  readonly launcher: ProcessLauncher;
   readonly native = LAUNCHER_PATH === null ? null : new NativeLauncher(LAUNCHER_PATH, silentLogger);
   readonly #reports = new Map<string, PromiseWithResolvers<AttemptReport>>();
   readonly #started = new Map<string, PromiseWithResolvers<StartedNotice>>();
@@ -54,7 +58,8 @@ export class LaunchBench implements AsyncDisposable {
   private constructor(directory: string, domain: LlcDomain, options: LaunchBenchOptions) {
     this.directory = directory;
     this.domain = domain;
-    const { searchPath, isolation, hidden, partitions, instrument, disk, ...workerOptions } = options;
+    const { searchPath, isolation, hidden, partitions, instrument, disk, functions, ...workerOptions } =
+      options;
     const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const topology = { domains: [domain], source: 'sysfs', cpuModel: 'test' } as const;
     const launch = {
@@ -65,14 +70,17 @@ export class LaunchBench implements AsyncDisposable {
       ...(isolation === undefined ? {} : { isolation: { ...PLAIN, ...isolation } }),
       ...(hidden === undefined ? {} : { hidden }),
     };
+    this.launcher = new ProcessLauncher(launch, {
+      ...ports,
+      disk: disk ? watchOf(disk) : null,
+      native: this.native,
+      ...(functions && { functions }),
+    });
     this.worker = new Worker(workerOptions, {
       ...ports,
       topology,
       partitions: partitions ?? new UnenforcedPartitions({ reason: 'test' }, { topology }),
-      launcher: new ProcessLauncher(launch, {
-        ...{ ...ports, disk: disk ? watchOf(disk) : null },
-        native: this.native,
-      }),
+      launcher: this.launcher,
       instrument: () => (instrument ? succeed(instrument) : fail('it measures nothing')),
       shortage: () => null,
       taskFile: async () => this.#source,

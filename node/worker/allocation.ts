@@ -1,0 +1,100 @@
+/** The cache ways and the user that an attempt holds on this node. */
+import type { CacheUse } from '../../protocols/schema/run.ts';
+import type { Lease, Partitions } from '../llc/partitions/types.ts';
+import type { Logger } from '../ports.ts';
+import type { LentUser } from './isolation/types.ts';
+import type { Launcher } from './launcher.ts';
+
+type AllocationRequest = Parameters<Partitions['acquire']>[0];
+
+interface AllocationRefusal {
+  readonly code: 'UNKNOWN_DOMAIN' | 'STOPPING' | 'FULL';
+  readonly message: string;
+}
+
+interface AllocationDependencies {
+  readonly partitions: Pick<Partitions, 'acquire' | 'enter' | 'observe' | 'release'>;
+  readonly launcher: Pick<Launcher, 'lendUser'>;
+  /** Called when the number of free ways has changed. */
+  readonly onChange: () => void;
+  readonly logger: Logger;
+}
+
+export class Allocation {
+  readonly #request: AllocationRequest;
+  readonly #deps: AllocationDependencies;
+  #lease: Lease | null = null;
+  #user: LentUser | null = null;
+
+  constructor(request: AllocationRequest, dependencies: AllocationDependencies) {
+    this.#request = request;
+    this.#deps = dependencies;
+  }
+
+  get lease(): Lease | null {
+    return this.#lease;
+  }
+
+  get user(): LentUser | null {
+    return this.#user;
+  }
+
+  /** Moves a process into the partition. Null if the ways are only accounted for, so that the start need not pause. */
+  get enter(): ((pid: number) => Promise<void>) | null {
+    const lease = this.#lease;
+    if (lease === null || lease.hold === 'counted') return null;
+    return async (pid) => {
+      await this.#deps.partitions.enter(lease, pid);
+    };
+  }
+
+  /** Null on success. */
+  async acquireWays(): Promise<AllocationRefusal | null> {
+    const acquired = await this.#deps.partitions.acquire(this.#request);
+    if (!acquired.ok) {
+      const { code, message } = acquired.error;
+      return { code: code === 'BAD_WAYS' ? 'FULL' : code, message };
+    }
+    this.#lease = acquired.value;
+    this.#deps.onChange();
+    return null;
+  }
+
+  /** Null on success. */
+  async acquireUser(): Promise<AllocationRefusal | null> {
+    const lent = await this.#deps.launcher.lendUser(this.#request.runId, this.#request.attempt);
+    if (!lent.ok) return { code: 'FULL', message: lent.error };
+    this.#user = lent.value;
+    return null;
+  }
+
+  /** The partition's counters, which outlast its last process. Null if none has a value. */
+  async cacheUse(): Promise<CacheUse | null> {
+    if (this.#lease === null) return null;
+    const use = await this.#deps.partitions.observe(this.#lease);
+    const first = use.occupancyBytes ?? use.bandwidthBytesPerSecond ?? use.localBandwidthBytesPerSecond;
+    return first === null ? null : use;
+  }
+
+  async releaseWays(): Promise<void> {
+    const lease = this.#lease;
+    if (lease === null) return;
+    this.#lease = null;
+    await this.#deps.partitions.release(lease);
+    this.#deps.onChange();
+  }
+
+  /**
+   * Releases the ways and the user. Never rejects.
+   * @param isClean whether the user certainly has no process or directory left
+   */
+  async release(isClean: boolean): Promise<void> {
+    try {
+      await this.releaseWays();
+    } catch (error) {
+      this.#deps.logger.error({ err: error, runId: this.#request.runId }, 'ways could not be given back');
+    }
+    await this.#user?.release(isClean);
+    this.#user = null;
+  }
+}

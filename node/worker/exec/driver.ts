@@ -1,0 +1,56 @@
+/** A driver starts and supervises one process in a prepared workspace. The node chooses its driver at startup. */
+import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import type { DiskUsage } from '../disk-usage.ts';
+import type { RunAccess } from '../isolation/types.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchOrder } from '../launcher.ts';
+
+export type Capability =
+  /** Copies `ProcessSpec.file`, and then gives the run directory to the run's user. */
+  | 'copy-file'
+  /** Opens a profiler's counts file as descriptor 4. */
+  | 'counts-file'
+  /** Executes the program without helper programs, which would inherit its environment. */
+  | 'direct-exec'
+  /** Sends SIGTERM on request. */
+  | 'terminate'
+  /** Starts processes for the warm pool. */
+  | 'warm';
+
+/** An absolute path and its arguments. */
+export type Argv = readonly [string, ...string[]];
+
+export interface ProcessExit {
+  /** Whether the driver has removed the run directory. */
+  readonly isRemoved: boolean;
+  /** Whether the node ended the process. */
+  readonly wasStopped: boolean;
+}
+
+export interface ProcessSpec {
+  readonly order: LaunchOrder;
+  /** The run directory, which contains everything that the process can write. */
+  readonly directory: string;
+  readonly program: Argv;
+  readonly environment: Readonly<Record<string, string>>;
+  /** Standard input. */
+  readonly input: string | null;
+  readonly access: RunAccess;
+  /** A file for the driver to copy into the run directory. */
+  readonly file: { readonly source: string; readonly name: string } | null;
+  /** Bytes that the node put into the run directory. */
+  readonly bytes: number;
+  /** Added to the disk limits of the node. */
+  readonly allowance: DiskUsage;
+  /** Whether the driver may remove the run directory before `onExit`. */
+  readonly mayRemove: boolean;
+  /** Whether the process initializes and then waits for a run. */
+  readonly isWarm: boolean;
+  /** Called when no process is left. Resolves to whether the run directory is gone. Never rejects. */
+  readonly onExit: (exit: ProcessExit) => Promise<boolean>;
+}
+
+export interface Driver {
+  readonly capabilities: ReadonlySet<Capability>;
+  /** A failure leaves nothing running. Throws when the machine is out of descriptors, processes or memory. */
+  start(spec: ProcessSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
+}

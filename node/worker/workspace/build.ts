@@ -1,0 +1,50 @@
+/** Runs one step of a dependency build in place of the task. Other steps withhold secrets and task variables. */
+import { notStarted } from '../launcher.ts';
+import { expose, findRuntime } from './runtime.ts';
+import type { StepFactory } from './step.ts';
+
+/** Besides the archive, which is an output, a build has the installer's cache and the installed packages on disk. */
+const WORKING_COPIES = 2;
+const EXTRA_FILES = 1_000_000;
+/** Installers unpack many packages in parallel. */
+const OPEN_FILES = 16_384;
+
+export const buildStep: StepFactory = (run, services) => {
+  const { order, cwd } = run;
+  const step = order.build;
+  if (step === undefined) return null;
+  return {
+    async prepare(plan) {
+      const { builder, maxFileBytes } = services.functions();
+      if (builder === null)
+        return notStarted(
+          'dependency builds are turned off on this node; start it with --builds on, or vendor the dependencies',
+        );
+      if (order.user.user.uid === 0)
+        return notStarted(
+          'dependency builds never run as root, and this node runs programs as root; start it without --run-as root, or vendor the dependencies',
+        );
+      const runtime = findRuntime(step.runtime, services);
+      if (!runtime.ok) return runtime;
+      if (runtime.value.platform !== step.platform)
+        return notStarted(
+          `the build is for ${step.platform}, but this node has ${runtime.value.platform}; deploy the function again`,
+        );
+      const entry = order.entry ?? order.fileName;
+      const command = (await builder()).command({
+        step,
+        entry,
+        codeDirectory: plan.codeDirectory,
+        workDirectory: cwd,
+      });
+      if (!command.ok) return notStarted(command.error);
+      plan.program = command.value.words;
+      // These may contain registry credentials, so they must not become arguments of `env`.
+      plan.environment = command.value.variables;
+      plan.allowance.bytes += WORKING_COPIES * maxFileBytes;
+      plan.allowance.files += EXTRA_FILES;
+      plan.access.openFiles = OPEN_FILES;
+      return expose(command.value, plan, run, services);
+    },
+  };
+};

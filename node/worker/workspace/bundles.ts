@@ -1,0 +1,136 @@
+/**
+ * Mounts the code and the dependencies of a deployed function, and lays out its run directory:
+ *
+ *     work/   the working directory, with links to the code, so that relative reads and writes both work
+ *     tmp/    /tmp, TMPDIR and HOME
+ */
+import { cp, lstat, readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { BundleLease, BundleSource } from '../../bundle/types.ts';
+import { atATime } from '../at-a-time.ts';
+import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
+import { invalidRun, type LaunchFailure, type LaunchOrder, notStarted, usesBundle } from '../launcher.ts';
+import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
+import { findRuntime } from './runtime.ts';
+import {
+  checkSpace,
+  type Plan,
+  PREPARED,
+  type RunContext,
+  type StepFactory,
+  type WorkspaceServices,
+} from './step.ts';
+
+const LINKS_AT_A_TIME = 4;
+
+export const bundlesStep: StepFactory = (run, services) => {
+  const { order, directory, cwd, owner, kill } = run;
+  if (!usesBundle(order)) return null;
+  const { sandboxed } = services.isolator;
+  const leases: BundleLease[] = [];
+  // Without a sandbox, a private link keeps the path of the cache off the command line, which all users can read.
+  const visiblePath = (kind: BundleKind): string => (sandboxed ? MOUNT_POINTS[kind] : join(directory, kind));
+
+  async function mount(
+    kind: BundleKind,
+    source: BundleSource,
+    plan: Plan,
+  ): Promise<Outcome<BundleLease, LaunchFailure>> {
+    const lease = await services.functions().bundles.acquire(source, kill);
+    if (!lease.ok) {
+      const refuse = lease.error.code === 'INVALID' ? invalidRun : notStarted;
+      return refuse(`the ${kind} of the function could not be loaded: ${lease.error.message}`);
+    }
+    leases.push(lease.value);
+    plan.access.bundles = { ...plan.access.bundles, [kind]: lease.value.directory };
+    if (sandboxed) return lease;
+    // The daemon's own user can write to the cache, so a write next to the code would change later runs.
+    if (owner === null && kind === 'code') await copyCode(lease.value.directory, plan);
+    else await makeLink(lease.value.directory, visiblePath(kind), owner);
+    return lease;
+  }
+
+  function copyCode(source: string, plan: Plan): Promise<void> {
+    const filter = async (path: string): Promise<boolean> => {
+      kill.throwIfAborted();
+      checkSpace(services);
+      exempt(plan, 1, (await lstat(path)).size);
+      return true;
+    };
+    return cp(source, visiblePath('code'), {
+      filter,
+      recursive: true,
+      preserveTimestamps: true,
+      verbatimSymlinks: true,
+    });
+  }
+
+  return {
+    async prepare(plan) {
+      const environment = chooseEnvironment(order, services);
+      if (!environment.ok) return environment;
+      const code = await mount('code', { sha256: order.sha256, fileName: order.fileName }, plan);
+      if (!code.ok) return code;
+      plan.codeDirectory = visiblePath('code');
+      if (environment.value !== null) {
+        const mounted = await mount('environment', environment.value, plan);
+        if (!mounted.ok) return mounted;
+        plan.environmentDirectory = visiblePath('environment');
+      }
+      plan.access.scratch = join(directory, 'tmp');
+      await Promise.all([makeDirectory(cwd, owner), makeDirectory(plan.access.scratch, owner)]);
+      if (order.build === undefined) await linkCode(code.value, run, plan);
+      return PREPARED;
+    },
+    cleanup() {
+      for (const lease of leases) lease.release();
+    },
+  };
+};
+
+/** The environment for the platform of this node; null if the run needs none. */
+function chooseEnvironment(
+  { deployment, build }: LaunchOrder,
+  services: WorkspaceServices,
+): Outcome<BundleSource | null, LaunchFailure> {
+  if (build !== undefined || deployment?.dependencies == null) return succeed(null);
+  const runtime = findRuntime(deployment.dependencies.runtime, services);
+  if (!runtime.ok) return runtime;
+  const { environments } = deployment.dependencies;
+  const built = environments.find(({ platform }) => platform === runtime.value.platform);
+  if (built !== undefined) return succeed({ sha256: built.sha256, fileName: ENVIRONMENT_FILE });
+  const platforms = environments.map(({ platform }) => platform).join(', ') || 'no platform';
+  return notStarted(
+    `the dependencies of the function were built for ${platforms}, but this node has ${runtime.value.platform}; deploy the function again while this node is up`,
+  );
+}
+
+/** Inputs and outputs shadow entries of the code. A directory above one becomes a real directory with links inside. */
+async function linkCode(
+  code: BundleLease,
+  { order, cwd, owner, kill }: RunContext,
+  plan: Plan,
+): Promise<void> {
+  const inputs = new Set(order.inputs?.map(({ name }) => name));
+  const outputs = new Set(order.outputs);
+  const ancestors = ancestorsOf([...inputs, ...outputs]);
+  const links: string[] = [];
+  const pending = code.entries.slice();
+  for (const name of pending) {
+    if (inputs.has(name)) continue;
+    if (!outputs.has(name) && !ancestors.has(name)) {
+      links.push(name);
+      continue;
+    }
+    const source = join(code.directory, name);
+    if (!(await stat(source).catch(() => null))?.isDirectory()) continue;
+    await makeDirectory(join(cwd, name), owner);
+    if (!outputs.has(name)) for (const child of await readdir(source)) pending.push(join(name, child));
+  }
+  await atATime(LINKS_AT_A_TIME, links, async (name) => {
+    if (!kill.aborted) await makeLink(join(plan.codeDirectory, name), join(cwd, name), owner);
+  });
+  exempt(plan, pending.length);
+}

@@ -1,0 +1,83 @@
+/** Calls a handler: the call goes to standard input, and the runtime writes the response to a file. */
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
+import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
+import { formatBytes } from '../../format.ts';
+import { handlerCommand } from '../../runtimes/command.ts';
+import { decodeResponse, encodeCall, MAX_RESPONSE_BYTES } from '../../runtimes/protocol.ts';
+import { type Collected, invalidRun } from '../launcher.ts';
+import { expose, findRuntime } from './runtime.ts';
+import type { RunContext, StepFactory, WorkspaceServices } from './step.ts';
+import { UntrustedEntry } from './untrusted-entry.ts';
+
+/** In the run directory, outside the working directory and /tmp. */
+const RESPONSE_FILE = 'response';
+
+export const handlerStep: StepFactory = (run, services) => {
+  const { order, directory } = run;
+  const handler = order.deployment?.handler;
+  if (handler == null || order.build !== undefined) return null;
+  return {
+    async prepare(plan) {
+      if ((order.args ?? []).length > 0)
+        return invalidRun('a handler takes an event, not arguments; remove the argument template');
+      const runtime = findRuntime(handler.runtime, services);
+      if (!runtime.ok) return runtime;
+      const command = handlerCommand({
+        handler,
+        runtime: runtime.value,
+        codeDirectory: plan.codeDirectory,
+        environmentDirectory: plan.environmentDirectory,
+        responsePath: join(directory, RESPONSE_FILE),
+        function: {
+          ...(order.function ?? { name: order.fileName, version: 1 }),
+          memoryBytes: services.isolator.memoryLimitBytes(order.memoryBytes),
+        },
+      });
+      plan.program = command.words;
+      plan.runtimeVariables = command.variables;
+      plan.allowance.bytes += MAX_RESPONSE_BYTES;
+      plan.access.fileBytes = MAX_RESPONSE_BYTES;
+      const { runId: id, parameters: event, traceparent, timeLimitMs } = order;
+      plan.input = () =>
+        encodeCall({
+          id,
+          event,
+          deadlineMs: services.clock.nowMs() + timeLimitMs,
+          ...(traceparent !== undefined && { traceparent }),
+        });
+      return expose(command, plan, run, services);
+    },
+    collect: async (wasStopped) =>
+      wasStopped ? { problem: 'the handler was stopped' } : readResponse(run, services),
+  };
+};
+
+async function readResponse(
+  { order, directory, kill }: RunContext,
+  { functions }: WorkspaceServices,
+): Promise<Collected> {
+  await using file = await UntrustedEntry.open(directory, RESPONSE_FILE, order.user.user.uid);
+  if (file === null || file.isDirectory || file.size === 0)
+    return {
+      problem:
+        'the process exited before the handler returned; return a value instead of exiting, and see its standard error',
+    };
+  if (file.size > MAX_RESPONSE_BYTES)
+    return {
+      problem: `the return value is larger than ${formatBytes(MAX_VALUE_BYTES)}; write it to an output file instead`,
+    };
+  const response = decodeResponse(await buffer(file.read(kill)), order.runId);
+  if (!response.ok) return { problem: response.error };
+  if ('exception' in response.value) return { exception: response.value.exception };
+  const { value } = response.value;
+  if (value.length <= INLINE_OUTPUT_BYTES) return { value: { json: Buffer.from(value).toString() } };
+  const stored = await functions().blobs.ingest(Readable.from([value]), MAX_VALUE_BYTES, {
+    mayUseReserve: true,
+  });
+  return stored.ok
+    ? { value: stored.value }
+    : { problem: `the return value could not be stored: ${stored.error.message}` };
+}

@@ -1,0 +1,26 @@
+/** Network access of a run that does not use the default of the node. */
+import { notStarted } from '../launcher.ts';
+import { PREPARED, type StepFactory } from './step.ts';
+
+export const networkStep: StepFactory = ({ order, owner }, { isolator, functions }) => {
+  const isBuild = order.build !== undefined;
+  const network = isBuild || order.network;
+  if (network === undefined) return null;
+  let endGuard: (() => void) | undefined;
+  return {
+    async prepare(plan) {
+      if (!network && !isolator.sandboxed)
+        return notStarted(
+          'the function must run without network access, but this node has no sandbox to enforce that; start the node with --sandbox on, or remove the network setting',
+        );
+      if (network && !isBuild && !isolator.allowsNetwork)
+        return notStarted(
+          'the function needs network access, which this node does not allow; start the node with --allow-network',
+        );
+      plan.access.network = network;
+      if (network && owner === null) endGuard = functions().guardLoopback();
+      return PREPARED;
+    },
+    cleanup: () => endGuard?.(),
+  };
+};

@@ -1,0 +1,124 @@
+/** The argument vector of a plain program: `COMMAND FILE INPUT_SIZE`, or `COMMAND ARGS`. */
+import { join, relative, resolve } from 'node:path';
+import type { Runtime } from '../../../protocols/schema/function.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { formatBytes } from '../../format.ts';
+import { scriptCommand } from '../../runtimes/command.ts';
+import { resolveProgram, splitCommand } from '../command.ts';
+import type { Argv } from '../exec/driver.ts';
+import { isInside } from '../isolation/installation.ts';
+import { MOUNT_POINTS } from '../isolation/types.ts';
+import { invalidRun, type LaunchFailure, notStarted } from '../launcher.ts';
+import { warmWords } from '../warm/shims.ts';
+import { expose, findRuntime } from './runtime.ts';
+import {
+  type Plan,
+  PREPARED,
+  type Preparation,
+  type RunContext,
+  type StepFactory,
+  type WorkspaceServices,
+} from './step.ts';
+
+/** MAX_ARG_STRLEN of execve(2), which includes the terminating zero. */
+const MAX_ARGUMENT_BYTES = 128 * 1024;
+/** Half of the usual ARG_MAX, which the environment shares. It also keeps a launcher frame within its bound. */
+const MAX_ARGUMENTS_BYTES = 1024 ** 2;
+
+const INTERPRETERS: Readonly<Record<Runtime, readonly string[]>> = {
+  python: ['python3', 'python'],
+  node: ['node'],
+};
+/** Where an environment has the commands of its packages. */
+const SCRIPTS: Readonly<Record<Runtime, string>> = { python: 'site-packages/bin', node: 'node_modules/.bin' };
+
+export const programStep: StepFactory = (run, services) => {
+  const { order } = run;
+  if (order.build !== undefined || order.deployment?.handler != null) return null;
+  return {
+    async prepare(plan) {
+      const words = splitCommand(order.command);
+      if (!words.ok) return words;
+      const checked = checkArguments(order.args ?? []);
+      if (!checked.ok) return checked;
+      const [name = '', ...options] = words.value;
+      const head = await findHead(name, plan, run, services);
+      if (!head.ok) return head;
+      const file = join(plan.codeDirectory, order.entry ?? order.fileName);
+      const command: Argv = [...head.value, ...options];
+      const args = order.args ?? [file, String(order.inputSize)];
+      const program: Argv | null = run.isWarm ? warmWords(command, file) : [...command, ...args];
+      if (program === null) return notStarted('this command cannot be pre-warmed');
+      plan.program = program;
+      return PREPARED;
+    },
+  };
+};
+
+function checkArguments(args: readonly string[]): Preparation {
+  const remedy = 'pass the data on standard input or as an input file';
+  if (args.some((arg) => arg.includes('\0')))
+    return invalidRun(`an argument contains a NUL character; ${remedy}`);
+  const sizes = args.map((arg) => Buffer.byteLength(arg) + 1);
+  if (sizes.some((size) => size > MAX_ARGUMENT_BYTES))
+    return invalidRun(`an argument is longer than ${formatBytes(MAX_ARGUMENT_BYTES)}; ${remedy}`);
+  if (sizes.reduce((sum, size) => sum + size, 0) > MAX_ARGUMENTS_BYTES)
+    return invalidRun(`the arguments total more than ${formatBytes(MAX_ARGUMENTS_BYTES)}; ${remedy}`);
+  return PREPARED;
+}
+
+/** The words that replace the first word of the command. Any command gets the variables that locate dependencies. */
+async function findHead(
+  name: string,
+  plan: Plan,
+  run: RunContext,
+  services: WorkspaceServices,
+): Promise<Outcome<Argv, LaunchFailure>> {
+  const kind = run.order.deployment?.dependencies?.runtime;
+  const { codeDirectory, environmentDirectory } = plan;
+  const unpacked = plan.access.bundles?.environment;
+  if (kind !== undefined && environmentDirectory !== null && unpacked !== undefined) {
+    const runtime = findRuntime(kind, services);
+    if (!runtime.ok) return runtime;
+    const script = scriptCommand({ kind, runtime: runtime.value, codeDirectory, environmentDirectory });
+    const exposed = expose(script, plan, run, services);
+    if (!exposed.ok) return exposed;
+    plan.runtimeVariables = script.variables;
+    if (INTERPRETERS[kind].includes(name)) return succeed(script.words);
+    const installed = join(SCRIPTS[kind], name);
+    if (!name.includes('/') && (await resolveProgram(installed, '', unpacked)).ok)
+      return succeed([join(environmentDirectory, installed)]);
+  }
+  const found = await (name.includes('/')
+    ? findByPath(name, plan, run, services)
+    : services.findProgram(name));
+  return found.ok ? succeed([found.value]) : found;
+}
+
+async function findByPath(
+  name: string,
+  plan: Plan,
+  { order, directory, cwd }: RunContext,
+  { isolator }: WorkspaceServices,
+): Promise<Outcome<string, LaunchFailure>> {
+  const path = resolve(cwd, name);
+  const code = plan.access.bundles?.code;
+  // The driver may not have copied the task's file yet.
+  if (code === undefined && path === join(cwd, order.entry ?? order.fileName)) return succeed(path);
+  const base = [cwd, MOUNT_POINTS.code].find((place) => isInside(path, place));
+  if (
+    code === undefined ||
+    base === undefined ||
+    order.inputs?.some((input) => join(cwd, input.name) === path)
+  )
+    return resolveProgram(name, '', cwd, (each) => isolator.allows(order.user, each, directory));
+  // The links in the working directory only resolve inside the sandbox.
+  const inside = relative(base, path);
+  const found = await resolveProgram(`./${inside}`, '', code);
+  if (found.ok) return succeed(join(plan.codeDirectory, inside));
+  if (found.error.code === 'NOT_FOUND')
+    return invalidRun(`the program "${name}" is not in the function's code; correct the command`);
+  return notStarted(
+    `the program "${name}" is not executable; run "chmod +x" on it and deploy again, and check that the node's data directory is not mounted noexec`,
+  );
+}

@@ -1,0 +1,105 @@
+/** The contract between a workspace and its steps. */
+import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Bundles } from '../../bundle/types.ts';
+import type { Builder } from '../../environments/builder.ts';
+import type { Clock, Logger } from '../../ports.ts';
+import type { InstalledRuntimes } from '../../runtimes/types.ts';
+import type { Turns } from '../../turns.ts';
+import type { CommandFailure } from '../command.ts';
+import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
+import type { Isolator } from '../isolation/isolator.ts';
+import type { RunAccess } from '../isolation/types.ts';
+import type { Collected, LaunchFailure, LaunchOrder } from '../launcher.ts';
+import type { Leftovers } from '../leftovers.ts';
+import type { Owner } from '../work-directory.ts';
+
+export type Variables = Readonly<Record<string, string>>;
+
+/** What deployed functions, builds, inputs and outputs need from the node. */
+export interface FunctionServices {
+  readonly bundles: Bundles;
+  readonly runtimes: InstalledRuntimes;
+  /** Null if the operator has turned builds off. */
+  readonly builder: (() => Promise<Pick<Builder, 'command'>>) | null;
+  readonly blobs: Pick<WritableShelf, 'ingest'>;
+  /** Fetches the blob if needed. Null if no member has it. */
+  readonly blobPath: (sha256: string) => Promise<string | null>;
+  readonly maxFileBytes: number;
+  /** Called before a run gets network access as the daemon's own user. The result is called when the run is gone. */
+  readonly guardLoopback: () => () => void;
+}
+
+export interface WorkspaceServices {
+  readonly isolator: Isolator;
+  readonly capabilities: ReadonlySet<Capability>;
+  readonly searchPath: string;
+  readonly lang: string;
+  readonly diskLimitBytes: number | null;
+  /** Looks a name up in the search path. */
+  readonly findProgram: (name: string) => Promise<Outcome<string, CommandFailure>>;
+  /** Why the disk takes no more data; null if it has space. */
+  readonly shortage: () => string | null;
+  /** Archives are unpacked one at a time, because the Raft log needs the same thread pool. */
+  readonly unpacking: Turns;
+  readonly leftovers: Leftovers;
+  readonly functions: () => FunctionServices;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface RunRequest {
+  readonly order: LaunchOrder;
+  readonly kill: AbortSignal;
+  /** Whether the process is for the warm pool. */
+  readonly isWarm: boolean;
+}
+
+export interface RunContext extends RunRequest {
+  /** The run directory. Only the daemon can enter it until all steps are prepared. */
+  readonly directory: string;
+  /** The working directory: the run directory itself, or a child of it if the run uses a bundle. */
+  readonly cwd: string;
+  readonly owner: Owner;
+}
+
+/** The process to start. Each step reads what earlier steps have set and adds its own part. */
+export interface Plan {
+  program: Argv;
+  /** Variables of the node. A task cannot override them. */
+  environment: Variables;
+  /** Variables of the language runtime. They may point into the task's code. */
+  runtimeVariables: Variables;
+  /** Called just before the start, because a handler's call contains its deadline. */
+  input: () => string | null;
+  /** Where the program sees its code. */
+  codeDirectory: string;
+  /** Where the program sees its dependencies. */
+  environmentDirectory: string | null;
+  file: ProcessSpec['file'];
+  bytes: number;
+  readonly allowance: { bytes: number; files: number };
+  readonly access: RunAccess;
+}
+
+export type Preparation = Outcome<void, LaunchFailure>;
+export const PREPARED: Preparation = succeed(undefined);
+
+export interface Step {
+  prepare(plan: Plan): Promise<Preparation>;
+  /** Runs after the last process has exited. Everything in the run directory is untrusted by then. */
+  collect?(wasStopped: boolean): Promise<Collected>;
+  /** Runs once if `prepare` was called, even if that failed. */
+  cleanup?(): Promise<void> | void;
+}
+
+/** Returns null if the run does not need the step. */
+export type StepFactory = (run: RunContext, services: WorkspaceServices) => Step | null;
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** @throws ENOSPC if the disk is down to the node's reserve */
+export function checkSpace({ shortage }: WorkspaceServices): void {
+  const reason = shortage();
+  if (reason !== null) throw Object.assign(new Error(reason), { code: 'ENOSPC' });
+}

@@ -1,0 +1,38 @@
+/** Gives a run of an uploaded task its own writable copy of the task's file or archive. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { unpack } from '../archive.ts';
+import { invalidRun } from '../launcher.ts';
+import { placeTaskFile } from '../work-directory.ts';
+import { checkSpace, PREPARED, type StepFactory } from './step.ts';
+
+export const taskFileStep: StepFactory = ({ order, directory, owner }, services) => {
+  const { entry, filePath: path, fileName, inputs = [], outputs = [] } = order;
+  if (path === null) return null;
+  return {
+    async prepare(plan) {
+      const started = entry ?? fileName;
+      const clash =
+        inputs.find(({ name }) => `${name}/`.startsWith(`${started}/`))?.name ??
+        outputs.find((name) => name.startsWith(`${started}/`));
+      if (clash !== undefined)
+        return invalidRun(
+          `the file "${clash}" would replace the task's own file "${started}"; give it another name`,
+        );
+      if (entry === undefined) {
+        // The inode is cached, so a synchronous call is faster than the thread pool.
+        plan.bytes += statSync(path).size;
+        if (services.capabilities.has('copy-file')) plan.file = { source: path, name: fileName };
+        else await placeTaskFile(path, join(directory, fileName), owner);
+        return PREPARED;
+      }
+      const check = (): void => checkSpace(services);
+      const unpacked = await services.unpacking.take(() =>
+        unpack({ path, fileName, entry, directory, owner, check }),
+      );
+      if (!unpacked.ok) return invalidRun(unpacked.error);
+      plan.bytes += unpacked.value.bytes;
+      return PREPARED;
+    },
+  };
+};

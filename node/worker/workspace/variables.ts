@@ -1,0 +1,80 @@
+/** The environment variables of a run. It has these and no others. */
+import { delimiter } from 'node:path';
+import { type LaunchOrder, notStarted } from '../launcher.ts';
+import { PREPARED, type StepFactory, type Variables } from './step.ts';
+
+/** Linux takes no environment variable above 128 KiB (MAX_ARG_STRLEN, execve(2)). */
+const MAX_PARAMETERS_VARIABLE_BYTES = 100 * 1024;
+
+/** Variables that are lists, with their separators. A task adds to the runtime's value and does not replace it. */
+const LISTS = new Map([
+  ['PATH', delimiter],
+  ['PYTHONPATH', delimiter],
+  ['NODE_PATH', delimiter],
+  ['LD_LIBRARY_PATH', delimiter],
+  ['NODE_OPTIONS', ' '],
+]);
+
+export const variablesStep: StepFactory = (
+  { order, directory },
+  { searchPath, lang, capabilities, findProgram },
+) => ({
+  async prepare(plan) {
+    const home = plan.access.scratch ?? directory;
+    const declared = order.build === undefined ? (order.environment ?? []) : [];
+    const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
+    const untrusted = merge(plan.runtimeVariables, {
+      ...('PATH' in plan.runtimeVariables && { PATH: searchPath }),
+      ...ofTask,
+    });
+    const isDirect = capabilities.has('direct-exec');
+    plan.environment = {
+      ...{ PATH: searchPath, HOME: home, TMPDIR: home, LANG: lang },
+      ...(isDirect && untrusted),
+      ...plan.environment,
+      ...variablesOf(order),
+    };
+    const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
+    if (isDirect || assignments.length === 0) return PREPARED;
+    // Privileged helpers start the program. Variables such as LD_PRELOAD must not reach them.
+    const env = await findProgram('env');
+    if (!env.ok) return notStarted(env.error.message);
+    plan.program = [env.value, ...assignments, ...plan.program];
+    return PREPARED;
+  },
+});
+
+function merge(ofRuntime: Variables, ofTask: Variables): Variables {
+  const merged = { ...ofRuntime, ...ofTask };
+  for (const [name, separator] of LISTS)
+    if (ofRuntime[name] && name in ofTask)
+      merged[name] = [ofRuntime[name], ofTask[name]].filter(Boolean).join(separator);
+  return merged;
+}
+
+/** What tells a program of its run. */
+export function variablesOf({
+  runId,
+  attempt,
+  taskId,
+  inputSize,
+  parameters,
+  traceparent,
+}: LaunchOrder): Record<string, string> {
+  return {
+    // As OpenTelemetry has it for processes that one starts.
+    ...(traceparent !== undefined && { TRACEPARENT: traceparent }),
+    FSCHED_RUN_ID: runId,
+    FSCHED_ATTEMPT: String(attempt),
+    FSCHED_TASK_ID: taskId,
+    FSCHED_INPUT_SIZE: String(inputSize),
+    ...(parameters !== null && parametersVariables(parameters)),
+  };
+}
+
+/** Where the text is too large for a variable, its size says that there is one: on standard input. */
+function parametersVariables(parameters: string): Record<string, string> {
+  const bytes = Buffer.byteLength(parameters);
+  const size = { FSCHED_PARAMETERS_BYTES: String(bytes) };
+  return bytes > MAX_PARAMETERS_VARIABLE_BYTES ? size : { ...size, FSCHED_PARAMETERS: parameters };
+}

@@ -1,0 +1,146 @@
+/**
+ * The files, mounts and variables of one run. Steps prepare and collect in the order of STEPS, and clean up in reverse.
+ * The model is Nomad's task hooks.
+ */
+import { join } from 'node:path';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ProcessSpec } from '../exec/driver.ts';
+import { type Collected, KILLED, type LaunchFailure, usesBundle } from '../launcher.ts';
+import { placeSecrets, removeSecrets } from '../secret-files.ts';
+import { giveTo, makeWorkDirectory } from '../work-directory.ts';
+import { buildStep } from './build.ts';
+import { bundlesStep } from './bundles.ts';
+import { handlerStep } from './handler.ts';
+import { inputsStep } from './inputs.ts';
+import { networkStep } from './network.ts';
+import { outputsStep } from './outputs.ts';
+import { programStep } from './program.ts';
+import {
+  messageOf,
+  type Plan,
+  PREPARED,
+  type RunContext,
+  type RunRequest,
+  type Step,
+  type StepFactory,
+  type WorkspaceServices,
+} from './step.ts';
+import { taskFileStep } from './task-file.ts';
+import { variablesStep } from './variables.ts';
+
+const instrumentStep: StepFactory = ({ order: { instrument }, directory, owner }, { capabilities }) => {
+  if (instrument == null) return null;
+  return {
+    async prepare(plan) {
+      plan.program = await instrument.wrap(plan.program, directory, owner, capabilities.has('counts-file'));
+      return PREPARED;
+    },
+    collect: () => instrument.collect(directory).then(() => ({})),
+  };
+};
+
+const secretsStep: StepFactory = ({ order, directory, owner }, { isolator }) => {
+  if (order.secrets.length === 0 || order.build !== undefined) return null;
+  return {
+    async prepare(plan) {
+      plan.access.secrets = await placeSecrets(directory, order.secrets, owner);
+      plan.environment = {
+        ...plan.environment,
+        FSCHED_SECRETS_DIR: isolator.shownSecrets(plan.access.secrets),
+      };
+      return PREPARED;
+    },
+    cleanup: () => removeSecrets(directory),
+  };
+};
+
+const STEPS: readonly StepFactory[] = [
+  networkStep,
+  // One of these two provides the code.
+  taskFileStep,
+  bundlesStep,
+  inputsStep,
+  // One of these three sets the program.
+  programStep,
+  handlerStep,
+  buildStep,
+  outputsStep,
+  instrumentStep,
+  secretsStep,
+  variablesStep,
+];
+
+export class Workspace {
+  readonly #run: RunContext;
+  readonly #services: WorkspaceServices;
+  readonly #steps: Step[] = [];
+
+  private constructor(run: RunContext, services: WorkspaceServices) {
+    this.#run = run;
+    this.#services = services;
+  }
+
+  /** Creates the empty run directory. The caller must call `cleanup`. */
+  static async create(request: RunRequest, services: WorkspaceServices): Promise<Workspace> {
+    const { order } = request;
+    const { isolator } = services;
+    const directory = await makeWorkDirectory(isolator.root, order.runId, order.attempt);
+    const cwd = usesBundle(order) ? join(directory, 'work') : directory;
+    return new Workspace({ ...request, directory, cwd, owner: isolator.ownerOf(order.user) }, services);
+  }
+
+  /** @throws errors of the file system, and the abort reason of `kill` */
+  async prepare(): Promise<Outcome<Omit<ProcessSpec, 'onExit'>, LaunchFailure>> {
+    const { order, directory, owner, kill, isWarm } = this.#run;
+    const plan = emptyPlan(this.#run);
+    for (const create of STEPS) {
+      const step = create(this.#run, this.#services);
+      if (step === null) continue;
+      this.#steps.push(step);
+      const prepared = await step.prepare(plan);
+      if (kill.aborted) return fail(KILLED);
+      if (!prepared.ok) return prepared;
+    }
+    if (plan.file === null) await giveTo(owner, directory);
+    const mayRemove = !usesBundle(order) && this.#steps.every((step) => step.collect === undefined);
+    return succeed({ ...plan, input: plan.input(), order, directory, mayRemove, isWarm });
+  }
+
+  /** Never rejects. If several steps have a problem, the first is reported. */
+  async collect(wasStopped: boolean): Promise<Collected> {
+    let collected: Collected = {};
+    for (const step of this.#steps) {
+      const part = await step.collect?.(wasStopped).catch((error: unknown) => ({
+        problem: `the results of the run could not be collected: ${messageOf(error)}`,
+      }));
+      collected = { ...part, ...collected };
+    }
+    return collected;
+  }
+
+  /** Never rejects, and may be repeated. Resolves to whether the run directory is gone. */
+  async cleanup(isRemoved: boolean): Promise<boolean> {
+    const { leftovers, logger } = this.#services;
+    for (const step of this.#steps.splice(0).reverse()) {
+      try {
+        await step.cleanup?.();
+      } catch (error) {
+        logger.error({ err: error, runId: this.#run.order.runId }, 'workspace cleanup failed');
+      }
+    }
+    return isRemoved || leftovers.remove(this.#run.directory);
+  }
+}
+
+const emptyPlan = ({ order, cwd }: RunContext): Plan => ({
+  program: [''],
+  environment: {},
+  runtimeVariables: {},
+  input: () => order.parameters,
+  codeDirectory: cwd,
+  environmentDirectory: null,
+  file: null,
+  bytes: 0,
+  allowance: { bytes: 0, files: 0 },
+  access: { cwd, memoryBytes: order.memoryBytes },
+});
