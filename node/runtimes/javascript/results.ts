@@ -33,6 +33,8 @@ export function encodeValue(value: unknown, limit: number): string {
   let json: string | undefined;
   try {
     json = stringify(value ?? null, checkValue);
+    if (json === '{}' && value instanceof Error)
+      throw new TypeError(`"${value}" was returned instead of thrown`);
     if (json === undefined) throw new TypeError(`a ${typeof value} has no JSON form`);
   } catch (error) {
     throw runtimeError('Runtime.MarshalError', `the return value is not JSON: ${describe(error).message}`);

@@ -117,6 +117,10 @@ def exit_without_waiting(status: int, flush: Callable[..., None]) -> None:
     for child in children:
         if not child.daemon:
             child.kill()
+    queues = sys.modules.get("multiprocessing.queues")
+    for each in gc.get_objects() if queues else []:
+        if issubclass(type(each), queues.Queue):
+            each.cancel_join_thread()
     # Python 3.8 joins the threads of an executor in an exit function.
     executor_exit = getattr(sys.modules.get("concurrent.futures.thread"), "_python_exit", None)
     atexit.unregister(executor_exit)

@@ -54,6 +54,7 @@ describe('Node runtime', () => {
       'callback("refused")': 'string',
       'Promise.reject(new (class Custom extends Error {}))': 'Custom',
       '({ a: [NaN] })': 'Runtime.MarshalError',
+      'new Error("returned")': 'Runtime.MarshalError',
       'new Map([[1, 2]])': 'Runtime.MarshalError',
       [`"x".repeat(${MAX_VALUE_BYTES - 1})`]: 'Function.ResponseSizeTooLarge',
       'new Promise(() => {})': 'Runtime.UnsettledPromise',

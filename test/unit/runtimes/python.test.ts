@@ -145,12 +145,14 @@ from .x import X
 out = open("output", "w")
 def scale(n): return n * X
 def handler(event):
-  global pools, executor
+  global pools, executor, unread
   pools = [mp.get_context(method).Pool(1) for method in ("fork", "spawn", "forkserver")]
   result = [pool.apply(scale, [2]) for pool in pools]
   mp.Process(target=time.sleep, args=[100]).start()
   executor = futures.ThreadPoolExecutor()
   executor.submit(time.sleep, 100)
+  unread = mp.Queue()
+  unread.put("x" * 10**6)
   out.write("flushed")
   return result`;
     const { values, status, output } = await run({ 'app.py': source, 'x.py': x }, { dependencies: {} });
