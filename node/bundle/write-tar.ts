@@ -4,7 +4,6 @@
  */
 import {
   createReadStream,
-  createWriteStream,
   existsSync,
   lstatSync,
   readdirSync,
@@ -12,6 +11,7 @@ import {
   readlinkSync,
   realpathSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -66,19 +66,24 @@ export async function writeTar(
           header.size > CHUNK_BYTES
             ? createReadStream(path, { highWaterMark: CHUNK_BYTES })
             : [readFileSync(path)];
+        const end = bytes + header.size;
         for await (const chunk of chunks) {
-          await writer.write(chunk);
           bytes += chunk.length;
+          if (bytes > end) break;
+          await writer.write(chunk);
           options.onProgress?.({ files, bytes }, total);
         }
+        if (bytes !== end)
+          throw new ArchiveError(`${quoted(header.name)} changed while it was read: try again`);
       }
       await writer.close();
     }
     controller.finalize();
   };
+  await using output = await open(targetFile, 'w');
   const gzip = createGzip({ level: options.gzipLevel, chunkSize: CHUNK_BYTES });
   await Promise.all([
-    pipeline(batched(readable), gzip, createWriteStream(targetFile)),
+    pipeline(batched(readable), gzip, output.createWriteStream()),
     feed().catch((error) => controller.error(error)),
   ]);
   return total;

@@ -26,6 +26,7 @@ export async function detectDependencies(
     return succeed(declaration && { manifest: await inputs.digest(declaration), source: declaration.source });
   } catch (error) {
     if (error instanceof DependencyError) return fail(error.message);
+    if (error instanceof RangeError) return fail('the dependency declaration is nested too deeply');
     throw error;
   }
 }

@@ -47,6 +47,7 @@ export function ancestorsOf(path: string): string[] {
 /** The master parses declarations on its event loop, so their size and number are limited. */
 const MAX_TEXT_BYTES = 2 * 1024 ** 2;
 const MAX_READS = 1000;
+const MAX_REQUIREMENTS = 10_000;
 const CHUNK_BYTES = 1024 ** 2;
 const GENERATED = /(?:^|\/)(?:__pycache__|node_modules)\//;
 
@@ -58,6 +59,7 @@ export class BuildInputs {
   readonly directories = new Set<string>();
   #remainingBytes = MAX_TEXT_BYTES;
   #reads = 0;
+  #requirements = 0;
 
   constructor(files: BundleFiles) {
     this.files = files;
@@ -79,6 +81,14 @@ export class BuildInputs {
     const text = decodeText(bytes);
     if (text.includes('\0')) throw new DependencyError(`${path} is not a text file: save it as UTF-8`);
     return text;
+  }
+
+  /** Counts one requirement or option against the limit. */
+  count(source: string): void {
+    if (++this.#requirements > MAX_REQUIREMENTS)
+      throw new DependencyError(
+        `${source}: a function may have at most ${MAX_REQUIREMENTS} requirements and options`,
+      );
   }
 
   /** Adds a file, or all files of a directory. Returns false if the bundle has neither. */

@@ -40,7 +40,7 @@ export class PythonInstaller implements Installer {
     this.#usesUv = installer.name === 'uv';
     if (uv !== undefined && !this.#usesUv)
       throw new DependencyError(
-        `${source} sets ${Object.keys(uv.settings).join(', ')} in [tool.uv], which pip cannot apply: install uv on the nodes`,
+        `${source} has uv settings that pip cannot apply (${Object.keys(uv.settings).join(', ')}): install uv on the nodes`,
       );
     const findPip = 'import importlib.util as u; print(u.find_spec("pip"))';
     if (!this.#usesUv && workspace.output([interpreter, '-Ic', findPip]).trim() === 'None')

@@ -5,7 +5,7 @@ import { normalizeName } from './specifiers.ts';
 export interface Pins {
   /** Lines of a constraints file. */
   readonly versions: string[];
-  /** Lines of the form `git+URL@COMMIT`, without credentials. */
+  /** Lines of the form `git+URL@COMMIT`. With ` REFERENCE` appended, a pin applies only to that branch or tag. */
   readonly commits: string[];
 }
 
@@ -29,8 +29,13 @@ export function parseLockFile(lock: Table, withHashes: boolean): Pins {
   const pins: Pins = { versions: [], commits: [] };
   for (const entry of listOf(lock.package).map((entry) => tableAt(entry))) {
     const source = tableAt(entry, 'source');
-    if (typeof source.git === 'string') pins.commits.push(`git+${source.git.replace(/(?:\?.*)?#/, '@')}`);
-    if (source.type === 'git') pins.commits.push(`git+${source.url}@${source.resolved_reference}`);
+    if (typeof source.git === 'string') {
+      const query = new URL(source.git).searchParams;
+      const reference = query.get('rev') ?? query.get('tag') ?? query.get('branch') ?? 'HEAD';
+      pins.commits.push(`git+${source.git.replace(/(?:\?.*)?#/, '@')} ${reference}`);
+    }
+    if (source.type === 'git')
+      pins.commits.push(`git+${source.url}@${source.resolved_reference} ${source.reference}`);
     if ('source' in entry && !('registry' in source)) continue;
     const markers = listOf(entry['resolution-markers'] ?? tableAt(entry, 'markers').main ?? entry.markers)
       .filter((marker) => typeof marker === 'string')
@@ -48,7 +53,10 @@ export function parseLockFile(lock: Table, withHashes: boolean): Pins {
 
 /** Replaces the branch or tag of a Git requirement, unless its repository is pinned at several commits. */
 export function pinCommit(line: string, commits: readonly string[]): string {
-  const pins = commits.filter((pin) => repositoryOf(pin) === repositoryOf(line));
+  const reference = GIT_URL.exec(line)?.[2] ?? 'HEAD';
+  const pins = commits.filter(
+    (pin) => repositoryOf(pin) === repositoryOf(line) && (pin.split(' ')[1] ?? reference) === reference,
+  );
   const [commit, other] = new Set(pins.map((pin) => GIT_URL.exec(pin)?.[2]));
   return commit === undefined || other !== undefined ? line : line.replace(GIT_URL, `git+$1@${commit}`);
 }

@@ -84,7 +84,11 @@ async function readTables(
   lockFiles: readonly string[],
 ): Promise<PythonProject> {
   const project = tableAt(table, 'project');
-  const uv = tableAt(table, 'tool', 'uv');
+  const uvFile = join(dirname(source), 'uv.toml');
+  const uv = {
+    ...tableAt(table, 'tool', 'uv'),
+    ...parseTable(uvFile, (await inputs.text(uvFile)) ?? '', parse),
+  };
   const reader = new RequirementsReader(inputs, dirname(source));
   if (listOf(project.dynamic).includes('dependencies')) {
     const files = listOf(tableAt(table, 'tool', 'setuptools', 'dynamic', 'dependencies').file);
@@ -116,6 +120,7 @@ async function readTables(
         `${requirement.name}${requirement.extras} @ ${location} ${requirement.marker}`,
       );
     else {
+      inputs.count(source);
       dependencies.push(line);
       settings.sources = Object.assign(tableAt(settings.sources), { [requirement.name]: origin });
     }

@@ -54,11 +54,12 @@ export class RequirementsReader {
     const lines = text
       .replace(/(?:^|[ \t])#.*/gm, '')
       .replaceAll('\\\n', '')
-      .match(/[^\n]+/g);
+      .match(/\S[^\n]*/g);
     for (const line of lines ?? []) await this.add(path, line, role);
   }
 
   async add(source: string, text: string, role: Role = 'packages'): Promise<void> {
+    this.#inputs.count(source);
     const line = text.replace(/\s+/g, ' ').trim().replace(PROJECT_ROOT, '.');
     const variable = /\$\{\w+\}/.exec(line)?.[0];
     if (variable !== undefined)
@@ -79,6 +80,7 @@ export class RequirementsReader {
 
   async #addOptions(source: string, line: string, role: Role): Promise<void> {
     for (const part of line.split(/ (?=-)/)) {
+      this.#inputs.count(source);
       const [, flag = '', argument = ''] = /^(--[\w-]+|-\w?)[ =]?(.*)$/.exec(part) ?? [];
       const option = SHORT_OPTIONS[flag] ?? flag;
       const value = argument.replace(/^(["'])(.*)\1$/, '$2');

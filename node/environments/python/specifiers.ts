@@ -11,6 +11,9 @@ export interface Requirement {
   readonly marker: string;
 }
 
+/** Bounds the work on an absurd specifier. */
+const MAX_PARTS = 32;
+
 export const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');
 
 /** Returns null for a line that does not start with a package name: an option, a path or a URL. */
@@ -27,10 +30,10 @@ export function parseRequirement(line: string): Requirement | null {
 export function excludesVersion(specifier: string, version: string): boolean {
   if (!/^[\d.]+$/.test(version)) return false;
   const actual = version.split('.').map(Number);
-  const clauses = specifier.replace(/[\s()]/g, '').split(',');
+  const clauses = specifier.replace(/[\s()]/g, '').split(',', MAX_PARTS);
   return clauses.some((clause) => {
     const [, operator = '', release = '', wildcard] = /^([=!~<>]=|[<>])([\d.]*\d)(\.\*)?$/.exec(clause) ?? [];
-    const wanted = release.split('.').map(Number);
+    const wanted = release.split('.', MAX_PARTS).map(Number);
     const compare = (length: number): number =>
       Array.from({ length }, (_, index) => (actual[index] ?? 0) - (wanted[index] ?? 0)).find(Boolean) ?? 0;
     const order = compare(wildcard ? wanted.length : Math.max(wanted.length, actual.length));

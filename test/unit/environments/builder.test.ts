@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict';
+import { chmodSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { parse } from 'smol-toml';
+import { openBuilder } from '../../../node/environments/builder.ts';
+import { type InstallerSettings, SETTINGS_VARIABLE } from '../../../node/environments/job.ts';
+import type { Runtime } from '../../../protocols/schema/function.ts';
+import { directoryWith, type FileContents } from '../../builders/directories.ts';
+
+async function commandFor(
+  t: TestContext,
+  runtime: Runtime,
+  files: FileContents,
+  env = {},
+  platform = 'here',
+) {
+  const HOME = directoryWith(t, { 'bin/uv': '\x7fELF', 'lib/node_modules/npm/bin/npm-cli.js': '', ...files });
+  chmodSync(join(HOME, 'bin/uv'), 0o755);
+  symlinkSync('../lib/node_modules/npm/bin/npm-cli.js', join(HOME, 'bin/npm'));
+  const runtimes = { [runtime]: { executable: join(HOME, 'bin', runtime), platform: 'here' } };
+  const builder = await openBuilder({ searchPath: join(HOME, 'bin'), env: { HOME, ...env }, runtimes });
+  const command = builder.command({
+    step: { stage: 'resolve', runtime, platform },
+    entry: 'app',
+    codeDirectory: '/code',
+    workDirectory: '/run',
+  });
+  if (!command.ok) throw new Error(command.error);
+  const settings: InstallerSettings = JSON.parse(command.value.variables[SETTINGS_VARIABLE] ?? '');
+  return { HOME, ...command.value, ...settings, uv: parse(settings.files['.config/uv/uv.toml'] ?? '') };
+}
+
+describe('a build command', () => {
+  test("passes pip's registry, proxy and CA settings to uv, and nothing else", async (t) => {
+    const files = {
+      '.pip/pip.conf':
+        '[install]\nindex_url: https://u:secret@index.test\ntarget = withheld\n[global]\nindex-url = withheld\ncert = ~/ca.pem\nfind-links =\n  ~/wheels\n  /absent',
+      '.npmrc': 'registry=withheld',
+      '.netrc': 'withheld',
+      'ca.pem': 'certificate',
+      'wheels/a.whl': '',
+    };
+    const env = {
+      no_proxy: 'a.test',
+      FSCHED_TOKEN: 'withheld',
+      UV_PUBLISH_TOKEN: 'withheld',
+      PIP_USER: 'withheld',
+    };
+    const command = await commandFor(t, 'python', files, env);
+    const wheels = join(command.HOME, 'wheels');
+    assert.deepEqual(
+      [command.uv['index-url'], command.uv['find-links']],
+      ['https://u:secret@index.test', [wheels]],
+    );
+    assert.ok(command.readOnly.includes(wheels));
+    assert.equal(
+      command.files[command.variables.SSL_CERT_FILE?.replace('/run/build/home/', '') ?? ''],
+      'certificate',
+    );
+    assert.equal(command.variables.no_proxy, 'a.test');
+    assert.doesNotMatch(JSON.stringify(command), /withheld/);
+    assert.doesNotMatch(command.words.join(), /secret/);
+  });
+
+  test("prefers uv's own index", async (t) => {
+    const files = {
+      '.config/uv/uv.toml': 'cache-dir = "withheld"\n[[index]]\nurl = "https://uv.test"\ndefault = true',
+    };
+    const { uv } = await commandFor(t, 'python', files, { PIP_INDEX_URL: 'withheld' });
+    assert.match(JSON.stringify(uv.index), /uv\.test/);
+    assert.doesNotMatch(JSON.stringify(uv), /withheld/);
+  });
+
+  test("merges npm's settings in order of precedence", async (t) => {
+    const files = {
+      'etc/npmrc': 'registry = global',
+      '.npmrc': `prefix=withheld\r\n//a.test/:_authToken=\${TOKEN}\r\n`,
+    };
+    const command = await commandFor(t, 'node', files, {
+      TOKEN: 'secret',
+      NPM_CONFIG_REGISTRY: 'variable',
+      npm_config_cache: 'withheld',
+    });
+    assert.ok(
+      command.files['.npmrc']?.endsWith(
+        'registry=global\n//a.test/:_authToken=secret\nregistry="variable"\n',
+      ),
+    );
+    assert.doesNotMatch(JSON.stringify(command), /withheld|TOKEN/);
+  });
+
+  test('uses pip if uv is only a shim', async (t) => {
+    assert.match((await commandFor(t, 'python', { 'bin/uv': '#!/bin/sh' })).words.join(), /"name":"pip"/);
+  });
+
+  test('is refused for another platform or a damaged configuration file', async (t) => {
+    await assert.rejects(commandFor(t, 'node', {}, {}, 'there'), /is for there, but this node has here/);
+    await assert.rejects(commandFor(t, 'python', { '.config/uv/uv.toml': '[' }), /cannot parse .*uv\.toml/);
+  });
+});
