@@ -51,12 +51,30 @@ export type Benchmark = {
 
 export type BenchmarkRequest = {
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
-  command: string;
+  command?: string | undefined;
   /** Id of the task. */
   task_id: string;
   /** Size of the input, handed to the program as its last argument. Old clients may send it as a string of digits. */
-  input_size: number | string;
-  /** Seconds after which the program is killed; the node's default when absent. */
+  input_size?: number | string | undefined;
+  /** The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given. */
+  parameters?: unknown | undefined;
+  /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
+  inputs?: Array<{
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** SHA-256 of the bytes, in hexadecimal. */
+    sha256: string;
+  } | {
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** Id of the run. */
+    run_id: string;
+    /** An output file or directory. Default: all outputs, as a directory. */
+    output?: string | undefined;
+  }> | undefined;
+  /** Files or directories to collect from the working directory after the run. */
+  outputs?: Array<string> | undefined;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
   /** The instrument: time in real partitions, a simulated cache, or mere time, which says nothing about cache. auto takes the first of these that a node can do. */
   profiler?: "auto" | "resctrl" | "cachegrind" | "wallclock" | undefined;
@@ -126,6 +144,122 @@ export type DeletedTask = {
   cancelled_runs: Array<string>;
 };
 
+export type DeployProgress = {
+  stage: "inspect" | "resolve" | "install";
+  run_id: string | null;
+};
+
+export type DeployRequest = {
+  /** Hash of the code, as POST /files returned it. */
+  sha256: string;
+  /** Name of that file. A .zip, .tar, .tar.gz or .tgz is unpacked. */
+  file_name: string;
+  /** Default: the file name without its extension. */
+  name?: string | undefined;
+  /** Module and function, such as app.handler. Default: the only candidate. */
+  handler?: string | undefined;
+  /** The file to start as a plain program. */
+  entry?: string | undefined;
+  /** The command that starts a plain program. */
+  command?: string | undefined;
+  /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
+  args?: string | undefined;
+  /** Source of the input size: an event field, or input.NAME for an input file. */
+  size_from?: string | undefined;
+  /** Input names that callers may use. Default: any, or none if the function has secrets. */
+  inputs?: Array<string> | undefined;
+  /** Files or directories to collect from the working directory after the run. */
+  outputs?: Array<string> | undefined;
+  /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
+  time_limit_seconds?: number | undefined;
+  /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads. */
+  grace_seconds?: number | undefined;
+  /** Whether the function has network access. */
+  network?: boolean | undefined;
+  /** Environment variables. Anyone who can read the function can see them. */
+  environment?: { [key: string]: string } | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** CPUs that are kept for it. */
+  cpus?: number | undefined;
+  /** So many runs of its function there are at a time at most, in the whole cluster. */
+  max_running?: number | undefined;
+  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  secrets?: { [key: string]: string } | undefined;
+  /** Resolve the dependencies again, even if their declaration is unchanged. */
+  upgrade?: boolean | undefined;
+};
+
+export type Deployment = {
+  /** Id of the task. */
+  task_id: string;
+  /** Function name; the newest task with a name wins. */
+  name: string;
+  file_name: string;
+  /** SHA-256 of the bytes, in hexadecimal. */
+  sha256: string;
+  /** Bytes. */
+  size: number;
+  command: string | null;
+  created_at: string;
+  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  tenant: string;
+  entry: string | null;
+  /** Variables that each run finds in its environment, shown to whoever may see the task. A name has letters, digits and "_", no digit first, and neither FSCHED_ nor LD_; 32 KiB together. */
+  environment: { [key: string]: string };
+  /** Names of its secrets. */
+  secrets: Array<string>;
+  /** So many processes stand ready on each node that ran it lately. */
+  warm: number;
+  max_running: number | null;
+  memory_bytes: number | null;
+  /** CPUs that are kept for it. */
+  cpus: number;
+  /** Present for a function that was deployed rather than uploaded. */
+  deployment?: {
+    handler: {
+      /** Language runtime. */
+      runtime: "python" | "node";
+      /** Module path in the bundle. */
+      file: string;
+      /** Name of the function in that module. */
+      name: string;
+    } | null;
+    /** Installed dependencies, one entry per platform. */
+    environments: Array<{
+      /** Runtime version, architecture and C library that an environment was built for. */
+      platform: string;
+      /** SHA-256 of the bytes, in hexadecimal. */
+      sha256: string;
+      /** Size in bytes. */
+      size: number;
+    }>;
+  } | undefined;
+  settings?: {
+    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
+    args?: string | undefined;
+    /** Source of the input size: an event field, or input.NAME for an input file. */
+    size_from?: string | undefined;
+    /** Input names that callers may use. Default: any, or none if the function has secrets. */
+    inputs?: Array<string> | undefined;
+    /** Files or directories to collect from the working directory after the run. */
+    outputs?: Array<string> | undefined;
+    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
+    time_limit_seconds?: number | undefined;
+    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads. */
+    grace_seconds?: number | undefined;
+    /** Whether the function has network access. */
+    network?: boolean | undefined;
+  } | undefined;
+  /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
+  version: number;
+  /** False if the newest version already had this code and these settings. */
+  created: boolean;
+  /** How the dependencies were obtained. */
+  build: "none" | "reused" | "installed";
+  warnings: Array<string>;
+};
+
 export type Domain = {
   /** Id of an LLC domain of its node. */
   id: number;
@@ -191,7 +325,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
 } | {
   type: "run-placed";
   /** Index of its entry in the log: the same at every node, and greater for what came later. */
@@ -204,7 +338,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
@@ -226,7 +360,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
@@ -244,7 +378,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
@@ -264,7 +398,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
@@ -283,7 +417,7 @@ export type Event = {
   function_name: string;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant?: string | undefined;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   node: string | null;
   node_name: string | null;
   /** Number of the attempt, from 1. */
@@ -463,6 +597,8 @@ export type Explanation = {
   } | null;
 };
 
+export type FunctionEvent = unknown;
+
 export type Generosity = {
   /** How much cache a run is granted beyond what it needs. */
   generosity: number;
@@ -506,6 +642,23 @@ export type Index = {
   name: string;
   version: string;
   links: { [key: string]: string };
+};
+
+export type InvokeFailure = {
+  /** What is wrong and what to do. */
+  message: string;
+  /** For programs; none changes its meaning. */
+  code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
+  run_id?: string | undefined;
+  /** The exception that a handler raised. */
+  exception?: {
+    /** Exception class. */
+    type: string;
+    /** Exception message. */
+    message: string;
+    /** Stack trace, as the runtime prints it. */
+    stack: string;
+  } | undefined;
 };
 
 export type ListedWorker = {
@@ -692,6 +845,7 @@ export type ModelChoice = {
 
 export type NewTask = {
   task_id: string;
+  warnings?: Array<string> | undefined;
 };
 
 export type NewToken = {
@@ -713,6 +867,17 @@ export type NewToken = {
   revoked_at: string | null;
   /** What its bearer shows. It is told this once, and kept nowhere. */
   token: string;
+};
+
+export type OutputFile = {
+  /** Path relative to the working directory of the run. */
+  name: string;
+  /** SHA-256 of the bytes, in hexadecimal. */
+  sha256: string;
+  /** Size in bytes. */
+  size: number;
+  /** Path to download the file from. */
+  url: string;
 };
 
 export type Probe = {
@@ -851,7 +1016,27 @@ export type Result = {
   stderr_truncated: boolean;
   stdout_base64: string | null;
   stderr_base64: string | null;
+  /** The handler's return value. Absent if there is none. */
+  value?: unknown | undefined;
+  /** The exception that a handler raised. */
+  exception?: {
+    /** Exception class. */
+    type: string;
+    /** Exception message. */
+    message: string;
+    /** Stack trace, as the runtime prints it. */
+    stack: string;
+  } | undefined;
+  /** Output files, if the run declared any. */
+  files?: Array<OutputFile> | undefined;
+  /** Present if the input size was guessed. Such a run has no slowdown prediction. */
+  size_guess?: {
+    field: string | null;
+    message: string;
+  } | undefined;
 };
+
+export type ReturnValue = unknown;
 
 export type Run = {
   /** Id of the run. */
@@ -859,7 +1044,7 @@ export type Run = {
   function_name: string | null;
   /** Id of the task. */
   task_id: string;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
@@ -944,7 +1129,7 @@ export type RunDetail = {
   function_name: string | null;
   /** Id of the task. */
   task_id: string;
-  purpose: "run" | "benchmark";
+  purpose: "run" | "benchmark" | "build";
   /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
@@ -1059,12 +1244,30 @@ export type RunList = {
 
 export type RunRequest = {
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
-  command: string;
+  command?: string | undefined;
   /** Id of the task. */
   task_id: string;
   /** Size of the input, handed to the program as its last argument. Old clients may send it as a string of digits. */
-  input_size: number | string;
-  /** Seconds after which the program is killed; the node's default when absent. */
+  input_size?: number | string | undefined;
+  /** The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given. */
+  parameters?: unknown | undefined;
+  /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
+  inputs?: Array<{
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** SHA-256 of the bytes, in hexadecimal. */
+    sha256: string;
+  } | {
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** Id of the run. */
+    run_id: string;
+    /** An output file or directory. Default: all outputs, as a directory. */
+    output?: string | undefined;
+  }> | undefined;
+  /** Files or directories to collect from the working directory after the run. */
+  outputs?: Array<string> | undefined;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
   /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
   max_slowdown?: number | undefined;
@@ -1096,6 +1299,8 @@ export type Schedule = {
   tenant: string;
   /** As they were given; null without any. */
   parameters: unknown;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
+  time_limit_seconds?: number | undefined;
   paused: boolean;
   next_at: string | null;
   last_run: {
@@ -1129,10 +1334,12 @@ export type ScheduleRequest = {
   cron: string;
   /** IANA time zone in which the expression is meant. */
   timezone?: string | undefined;
-  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. Its `input_size`, or else its size in bytes, is the input size. */
+  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
   /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
   max_slowdown?: number | undefined;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
+  time_limit_seconds?: number | undefined;
   /** What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute. */
   missed?: "skip" | "once" | "all" | undefined;
   /** Whether a run is made while the last one of the schedule is not over. */
@@ -1142,13 +1349,13 @@ export type ScheduleRequest = {
 export type Submission = {
   /** Name of the function: its newest task is run, or the one of NAME@VERSION. */
   function_name: string;
-  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. Its `input_size`, or else its size in bytes, is the input size. */
+  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
   /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
   max_slowdown?: number | undefined;
   /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
   secrets?: { [key: string]: string } | undefined;
-  /** Seconds after which the program is killed; the node's default when absent. */
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
   /** Of the runs of one tenant those with a higher one start first. */
   priority?: number | undefined;
@@ -1160,6 +1367,24 @@ export type Submission = {
   after?: string | Array<string> | undefined;
   /** Start it also when such a run did not succeed; else it is cancelled then. */
   after_any_end?: boolean | undefined;
+  /** Stage the output files of the `after` runs in after/0, after/1 and so on. */
+  after_outputs?: boolean | undefined;
+  /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
+  inputs?: Array<{
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** SHA-256 of the bytes, in hexadecimal. */
+    sha256: string;
+  } | {
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** Id of the run. */
+    run_id: string;
+    /** An output file or directory. Default: all outputs, as a directory. */
+    output?: string | undefined;
+  }> | undefined;
+  /** Files or directories to collect from the working directory after the run. */
+  outputs?: Array<string> | undefined;
   /** So often it is carried out again after its program failed; 0 when absent. */
   retries?: number | undefined;
   /** Before the first retry, 1 when absent; twice as long before each that follows. */
@@ -1205,6 +1430,42 @@ export type Task = {
   memory_bytes: number | null;
   /** CPUs that are kept for it. */
   cpus: number;
+  /** Present for a function that was deployed rather than uploaded. */
+  deployment?: {
+    handler: {
+      /** Language runtime. */
+      runtime: "python" | "node";
+      /** Module path in the bundle. */
+      file: string;
+      /** Name of the function in that module. */
+      name: string;
+    } | null;
+    /** Installed dependencies, one entry per platform. */
+    environments: Array<{
+      /** Runtime version, architecture and C library that an environment was built for. */
+      platform: string;
+      /** SHA-256 of the bytes, in hexadecimal. */
+      sha256: string;
+      /** Size in bytes. */
+      size: number;
+    }>;
+  } | undefined;
+  settings?: {
+    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
+    args?: string | undefined;
+    /** Source of the input size: an event field, or input.NAME for an input file. */
+    size_from?: string | undefined;
+    /** Input names that callers may use. Default: any, or none if the function has secrets. */
+    inputs?: Array<string> | undefined;
+    /** Files or directories to collect from the working directory after the run. */
+    outputs?: Array<string> | undefined;
+    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
+    time_limit_seconds?: number | undefined;
+    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads. */
+    grace_seconds?: number | undefined;
+    /** Whether the function has network access. */
+    network?: boolean | undefined;
+  } | undefined;
   /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
   version: number;
 };
@@ -1234,6 +1495,42 @@ export type TaskDetail = {
   memory_bytes: number | null;
   /** CPUs that are kept for it. */
   cpus: number;
+  /** Present for a function that was deployed rather than uploaded. */
+  deployment?: {
+    handler: {
+      /** Language runtime. */
+      runtime: "python" | "node";
+      /** Module path in the bundle. */
+      file: string;
+      /** Name of the function in that module. */
+      name: string;
+    } | null;
+    /** Installed dependencies, one entry per platform. */
+    environments: Array<{
+      /** Runtime version, architecture and C library that an environment was built for. */
+      platform: string;
+      /** SHA-256 of the bytes, in hexadecimal. */
+      sha256: string;
+      /** Size in bytes. */
+      size: number;
+    }>;
+  } | undefined;
+  settings?: {
+    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
+    args?: string | undefined;
+    /** Source of the input size: an event field, or input.NAME for an input file. */
+    size_from?: string | undefined;
+    /** Input names that callers may use. Default: any, or none if the function has secrets. */
+    inputs?: Array<string> | undefined;
+    /** Files or directories to collect from the working directory after the run. */
+    outputs?: Array<string> | undefined;
+    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
+    time_limit_seconds?: number | undefined;
+    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads. */
+    grace_seconds?: number | undefined;
+    /** Whether the function has network access. */
+    network?: boolean | undefined;
+  } | undefined;
   /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
   version: number;
   profiles: Array<Profile>;
@@ -1370,10 +1667,40 @@ export type Upload = {
   warm?: number | undefined;
   /** So many runs of its function there are at a time at most, in the whole cluster. */
   max_running?: number | undefined;
+  settings?: {
+    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
+    args?: string | undefined;
+    /** Source of the input size: an event field, or input.NAME for an input file. */
+    size_from?: string | undefined;
+    /** Input names that callers may use. Default: any, or none if the function has secrets. */
+    inputs?: Array<string> | undefined;
+    /** Files or directories to collect from the working directory after the run. */
+    outputs?: Array<string> | undefined;
+    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
+    time_limit_seconds?: number | undefined;
+    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads. */
+    grace_seconds?: number | undefined;
+    /** Whether the function has network access. */
+    network?: boolean | undefined;
+  } | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
   /** CPUs that are kept for it. */
   cpus?: number | undefined;
+};
+
+export type UploadedFile = {
+  /** SHA-256 of the bytes, in hexadecimal. */
+  sha256: string;
+  /** Size in bytes. */
+  size: number;
+  tenant: string;
+  /** New runs can use the file until then. */
+  expires_at: string;
+};
+
+export type UploadedFileList = {
+  files: Array<UploadedFile>;
 };
 
 export type Webhook = {
@@ -1766,6 +2093,72 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/functions": {
+    /** Deploy a function. Deploys code that was uploaded with POST /files: detects the handler, installs the dependencies and commits a new version. Fields override fsched.json. A failed build returns 422 with the output of the installer and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
+    post: {
+      parameters: {
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": DeployRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Deployment;
+          };
+        };
+        202: {
+          content: {
+            "application/json": DeployProgress;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
+    };
+  };
+  "/functions/{name}/invoke": {
+    /** Invoke a handler. Calls the handler with the body as its event, as a durable run, and responds with its return value. Use POST /submit for input files, retries and plain programs. */
+    post: {
+      parameters: {
+        path: {
+          /** NAME or NAME@VERSION. */
+          name: string;
+        };
+        query?: {
+          /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+          max_slowdown?: number | undefined;
+          /** Seconds after which the program is killed; default: the function's limit, else the node's. */
+          time_limit_seconds?: number | undefined;
+        } | undefined;
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": FunctionEvent;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ReturnValue;
+          };
+        };
+        422: {
+          content: {
+            "application/json": InvokeFailure;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
   "/runs": {
     /** List runs. */
     get: {
@@ -1845,6 +2238,109 @@ export type Paths = {
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/files": {
+    /** List uploaded files. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": UploadedFileList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Upload a file. Stores the request body for 24 hours, as an input for the tenant's runs or as code to deploy. */
+    post: {
+      parameters: {};
+      requestBody: {
+        content: {
+          "application/octet-stream": Blob;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": UploadedFile;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503 | 507>;
+    };
+  };
+  "/files/{sha256}": {
+    /** Delete an uploaded file. Runs that were already submitted with the file still receive it. */
+    delete: {
+      parameters: {
+        path: {
+          /** SHA-256 of the bytes, in hexadecimal. */
+          sha256: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Message;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/runs/{run_id}/value": {
+    /** Get the return value of a run. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the run. */
+          run_id: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ReturnValue;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/runs/{run_id}/files/{name}": {
+    /** Download an output file. The result of the run lists the files with their URLs. Encode a slash in the name as %2F. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the run. */
+          run_id: string;
+          /** Path relative to the working directory of the run. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/octet-stream": string;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/runs/{run_id}/files": {
+    /** Delete the output files of a run. */
+    delete: {
+      parameters: {
+        path: {
+          /** Id of the run. */
+          run_id: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Message;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/events": {

@@ -26,7 +26,7 @@ export interface FschedClientOptions {
 export type FschedClient = Client<Paths, 'application/json'>;
 
 export function createFschedClient({ url, token, tenant, fetch }: FschedClientOptions): FschedClient {
-  return createClient<Paths, 'application/json'>({
+  const client = createClient<Paths, 'application/json'>({
     baseUrl: url,
     headers: {
       ...(token !== undefined && { authorization: `Bearer ${token}` }),
@@ -35,10 +35,18 @@ export function createFschedClient({ url, token, tenant, fetch }: FschedClientOp
     bodySerializer: serialize,
     ...(fetch !== undefined && { fetch }),
   });
+  client.use({
+    onRequest: ({ schemaPath, request }) => {
+      if (schemaPath === '/files' && request.method === 'POST')
+        request.headers.set('content-type', 'application/octet-stream');
+    },
+  });
+  return client;
 }
 
-/** A body with a file goes as a form, whose fields are text, and every other one as JSON. */
-function serialize(body: unknown): string | FormData {
+/** A file is sent as it is. A body with a file goes as a form, whose fields are text, and every other one as JSON. */
+function serialize(body: unknown): string | FormData | Blob {
+  if (body instanceof Blob) return body;
   const fields = Object.entries((body ?? {}) as Readonly<Record<string, unknown>>);
   if (!fields.some(([, value]) => value instanceof Blob)) return JSON.stringify(body);
   const form = new FormData();

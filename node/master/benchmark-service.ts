@@ -5,9 +5,11 @@
  * that was simulated. Each measurement is a run like any other, so it is placed, limited, recorded, and can be
  * cancelled like one.
  */
+
 import { nextWays } from '../../predictor/adaptive-ways.ts';
 import { guidedWays } from '../../predictor/guided-ways.ts';
 import type { Predictor } from '../../predictor/types.ts';
+import type { BlobShelf } from '../../protocols/blob/index.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ProcessCensus, Run } from '../../protocols/schema/run.ts';
 import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../protocols/schema/task.ts';
@@ -16,12 +18,15 @@ import { measuredGeometry, TRAITS } from '../llc/profiler-traits.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
+import { halveRequest, type SizedBenchmark, sizeBenchmark } from './functions/benchmark-sizes.ts';
+import { canRun } from './functions/node-fitness.ts';
 import { chooseInstrument, type InstrumentChoice, SIMULATED_UNASKED_S } from './instrument-choice.ts';
 import { programOf } from './misfits.ts';
 import type { DomainOffer } from './offers.ts';
 import { type Propose, unavailable } from './propose.ts';
 import { type Failure, judge, pointOf, type Reading } from './readings.ts';
 import type { BenchmarkRequest } from './requests.ts';
+import { logTail } from './run-log-tail.ts';
 import { type RunService, taskOf, unknownTask } from './run-service.ts';
 
 /** A simulated run is given up after so many times its expected time, but not before the least: what hangs must end. */
@@ -42,13 +47,14 @@ export interface BenchmarkServiceDependencies {
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly propose: Propose;
+  readonly shelf: Pick<BlobShelf, 'open'>;
   readonly predictor: Pick<Predictor, 'predict'>;
   readonly clock: Clock;
 }
 
 /** One benchmark, on its way. */
 interface Course extends InstrumentChoice {
-  readonly request: BenchmarkRequest;
+  readonly request: SizedBenchmark;
   readonly signal: AbortSignal;
   /** Of the program by itself, seconds. */
   readonly alone: number;
@@ -84,9 +90,13 @@ export class BenchmarkService {
   }
 
   /** An abort of `signal` cancels the run that is under way. Only a whole curve becomes a profile. */
-  async benchmark(request: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
+  async benchmark(asked: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
     const { tables, board } = this.#deps;
-    if (!taskOf(tables, request)) return unknownTask(request.taskId);
+    const task = taskOf(tables, asked);
+    if (!task) return unknownTask(asked.taskId);
+    const sized = sizeBenchmark(tables, task, asked);
+    if (!sized.ok) return sized;
+    const request = sized.value;
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
       (board.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
@@ -109,14 +119,16 @@ export class BenchmarkService {
   }
 
   /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
-  #domains(request: BenchmarkRequest): readonly DomainOffer[] {
-    const { domains, board } = this.#deps;
+  #domains(request: SizedBenchmark): readonly DomainOffer[] {
+    const { domains, board, tables } = this.#deps;
+    const task = tables.task(request.taskId) ?? {};
     const all = domains();
     const open = all.filter(({ takesRuns }) => takesRuns !== false);
-    const able = open.filter(
+    const fit = open.filter(({ node }) => canRun(task, board.get(node)?.notice ?? {}));
+    const able = fit.filter(
       ({ node }) => !board.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
     );
-    return [able, open].find(({ length }) => length > 0) ?? all;
+    return [able, fit, open].find(({ length }) => length > 0) ?? all;
   }
 
   async #measureBy(start: Course): Promise<Outcome<Answer<Profile>, Failure>> {
@@ -171,9 +183,10 @@ export class BenchmarkService {
   /** The same at half the input size, by one execution; null: that is not to be measured. */
   #halved(course: Course): Course | null {
     const { request } = course;
-    const inputSize = halfOf(request);
-    if (inputSize === null || request.executions === 1) return null;
-    const half = { ...course, request: { ...request, inputSize, executions: 1 } };
+    const task = this.#deps.tables.task(request.taskId);
+    const halved = task && halveRequest(task, request);
+    if (!halved || request.executions === 1) return null;
+    const half = { ...course, request: { ...halved, executions: 1 } };
     return this.#isMeasured(half) ? null : half;
   }
 
@@ -251,7 +264,10 @@ export class BenchmarkService {
       if (signal.aborted) await this.#deps.cancel(id);
       return fail({ kind: 'request', ...outcome.error });
     }
-    return judge(outcome.value, measure, course.alone);
+    const judged = judge(outcome.value, measure, course.alone);
+    return judged.ok
+      ? judged
+      : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.shelf) });
   }
 
   #timeLimitMs({ request, profiler, alone }: Course, measure: Measure | null): number {
@@ -301,15 +317,6 @@ function splitAt(ways: number, all: readonly ProfilePoint[]) {
   return { points: all.filter((each) => each.ways <= ways), beyond: all.filter((each) => each.ways > ways) };
 }
 
-/**
- * Half of the input size; null where there is none, or where the command names the size, too: the program would be given
- * two that don't agree.
- */
-function halfOf({ command, inputSize }: BenchmarkRequest): number | null {
-  const isNamed = command.split(/[^\w.]+/).includes(String(inputSize));
-  return inputSize < 2 || isNamed ? null : Math.floor(inputSize / 2);
-}
-
 /** With `auto` nobody asked for the hours that a simulation of a long program takes. */
 function shorten(course: Course): Course {
   const { request, profiler, alone } = course;
@@ -328,6 +335,6 @@ function describeCensus({ count, mostly, share }: ProcessCensus): string {
   return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; if that isn't what you mean to measure, name the interpreter itself in the command`;
 }
 
-function refuse({ kind: _, ...failure }: Failure): Answer<never> {
-  return fail(failure);
+function refuse({ kind: _, log = '', ...failure }: Failure): Answer<never> {
+  return fail({ ...failure, message: failure.message + log });
 }

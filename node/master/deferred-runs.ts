@@ -8,13 +8,13 @@ import { Heap, type Heaped } from '../heap.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { Propose } from './propose.ts';
-import type { Suspects } from './suspects.ts';
 
 export interface DeferredRunsDependencies {
   readonly tables: Pick<Tables, 'run'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly suspects: Pick<Suspects, 'holds'>;
+  /** Any other reason for the run to wait; null if there is none. It is polled. */
+  readonly holds: (run: Run) => string | null;
   /** That nothing but a place is missing any more. */
   readonly onReady: (run: Run) => void;
 }
@@ -52,7 +52,7 @@ export class DeferredRuns {
     if (Number.isFinite(deadline)) this.#lookAt(id, deadline);
     const { notBeforeMs = 0 } = run;
     if (notBeforeMs > nowMs) this.#lookAt(id, notBeforeMs);
-    else if (this.#deps.suspects.holds(run) !== null) this.#lookAt(id, nowMs + 1);
+    else if (this.#deps.holds(run) !== null) this.#lookAt(id, nowMs + 1);
     else if (!this.#waitsForOthers(run)) {
       this.#drop(id);
       return false;
@@ -99,7 +99,7 @@ export class DeferredRuns {
     if (waitMs > 0) return `it is tried again in ${Math.ceil(waitMs / 1000)} s`;
     const [first = spec.after?.runId, ...others] = this.#before.get(spec.id) ?? [];
     const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
-    return this.#deps.suspects.holds(run) ?? `run ${which} to be over first`;
+    return this.#deps.holds(run) ?? `run ${which} to be over first`;
   }
 
   /** How many are of a tenant and its parts. */

@@ -18,6 +18,7 @@ import type { Clock, Logger } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
 import { neededBandwidth } from './bandwidth.ts';
+import { dispatchFields } from './functions/function-call.ts';
 import { leastWays } from './offers.ts';
 import type { Propose } from './propose.ts';
 import type { Vault } from './vault.ts';
@@ -101,7 +102,10 @@ export class Dispatcher {
     const { assignment, spec } = run;
     const task = this.#deps.tables.task(spec.taskId);
     if (!assignment || !task || !isPlaced(run)) return;
-    const secrets = this.#secrets(run, task);
+    const fields = dispatchFields(this.#deps.tables, task, spec);
+    if (!fields.ok) return this.fail(run, fields.error);
+    const isBuild = spec.build !== undefined;
+    const secrets = isBuild ? succeed([]) : this.#secrets(run, task);
     if (!secrets.ok) {
       // Not given up: reconciliation tries what was never sent again, and the key may have come by then.
       if (secrets.error.code === 'NO_KEY') this.#deps.logger.warn({ run: spec.id }, secrets.error.message);
@@ -118,7 +122,6 @@ export class Dispatcher {
       fileName: task.fileName,
       sha256: task.sha256,
       command: spec.command,
-      inputSize: spec.inputSize,
       parameters: spec.parameters,
       secrets: secrets.value,
       timeLimitMs: this.#timeLimitMs(spec),
@@ -129,7 +132,8 @@ export class Dispatcher {
       ...(task.warm !== undefined && { warm: task.warm }),
       ...(spec.needs?.memoryBytes !== undefined && { memoryBytes: spec.needs.memoryBytes }),
       ...(task.entry !== undefined && { entry: task.entry }),
-      ...(task.environment !== undefined && { environment: task.environment }),
+      ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
+      ...fields.value,
       ...this.#forCache(run, assignment),
     };
     const step = {
@@ -173,7 +177,7 @@ export class Dispatcher {
   ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields'> {
     const { tables, board } = this.#deps;
     const llc = board.get(node)?.notice.domains.find(({ id }) => id === domain);
-    if (spec.purpose !== 'run' || llc === undefined) return {};
+    if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return {};
     const needed = neededBandwidth(tables.profiles(spec.taskId), spec, ways * llc.wayBytes);
     const slowdowns = this.#deps.slowdowns(spec, ways, llc);
     return {

@@ -10,6 +10,7 @@ import type { ControlRequest, ControlResponse } from '../../protocols/schema/mes
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
+import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -27,11 +28,15 @@ import { Courier, type CourierDependencies } from './courier.ts';
 import { type DeletedTask, deleteTask } from './delete-task.ts';
 import { Dispatcher, type DispatcherDependencies } from './dispatcher.ts';
 import { LevelRaiser } from './feature-level.ts';
+import { FileService, type FileServiceOptions } from './files/file-service.ts';
+import { OutputIntake } from './files/output-intake.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,
   putFoundingToken,
 } from './founding-token.ts';
+import type { BuildServiceOptions } from './functions/build-service.ts';
+import { createFunctions, type Functions } from './functions/index.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
 import { Reconciler } from './reconciler.ts';
 import { ReportDesk } from './report-desk.ts';
@@ -56,6 +61,8 @@ export interface MasterOptions
   extends FoundingTokenOptions,
     AutopilotOptions,
     RetentionOptions,
+    FileServiceOptions,
+    BuildServiceOptions,
     BackgroundProfilerOptions {
   readonly queueLimit: number;
   readonly maxUploadBytes: number;
@@ -65,8 +72,9 @@ export interface MasterDependencies extends Pick<CourierDependencies, 'post' | '
   readonly consensus: Consensus<ApplyResult>;
   readonly tables: Tables;
   readonly board: CapacityBoard;
-  readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob'>;
+  readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob' | 'fetchBlob'>;
   readonly shelf: FileShelf;
+  readonly bundles: Bundles;
   /** Of the cluster, that this node holds. */
   readonly keys: KeyRing;
   readonly host: ModelHost;
@@ -96,6 +104,8 @@ export class Master {
   readonly #vault: Vault;
   readonly scheduler: Scheduler;
   readonly tasks: TaskService;
+  readonly files: FileService;
+  readonly functions: Functions;
   readonly planner: WayPlanner;
   readonly runs: RunService;
   readonly benchmarks: BenchmarkService;
@@ -137,6 +147,7 @@ export class Master {
     this.scheduler = new Scheduler(options, {
       ...dependencies,
       ...{ self: mesh.id, dispatcher, propose, term, expected },
+      awaitsBuild: (spec) => this.functions.holds(spec),
     });
     this.tasks = new TaskService(options, { ...dependencies, shelf, replicate, propose, vault });
     this.planner = new WayPlanner({
@@ -162,10 +173,18 @@ export class Master {
     };
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
     this.#backgroundProfiler = new BackgroundProfiler(options, forBenchmarks);
+    this.files = new FileService(options, { ...dependencies, replicate, propose });
+    this.functions = createFunctions(options, {
+      ...forBenchmarks,
+      tasks: this.tasks,
+      admit: (spec) => this.scheduler.admit(spec),
+      discard: (taskId) => this.deleteTask(taskId, true),
+    });
+    const outputs = new OutputIntake(options, { ...dependencies, replicate, files: this.files });
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
     this.#reportDesk = new ReportDesk({
       ...dependencies,
-      ...{ propose, replicate, mayMove },
+      ...{ propose, replicate, mayMove, outputs },
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     this.#stragglers = new Stragglers({ ...dependencies, scheduler: this.scheduler, vault });
@@ -202,9 +221,13 @@ export class Master {
     this.#backgroundProfiler.start();
     this.timekeeper.start();
     this.courier.start();
+    this.files.start();
+    this.functions.start();
   }
 
   stop(): void {
+    this.functions.stop();
+    this.files.stop();
     this.courier.stop();
     this.timekeeper.stop();
     this.#backgroundProfiler.stop();

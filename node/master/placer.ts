@@ -1,4 +1,5 @@
 /** Where runs go, and why: all that speaks for and against a node, put before `planQueue` and `Crowding`. */
+
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
@@ -6,6 +7,7 @@ import type { Clock } from '../ports.ts';
 import type { Placement } from '../state/lent-ways.ts';
 import type { Tables } from '../state/tables.ts';
 import { Crowding, type CrowdingDependencies } from './crowding.ts';
+import type { NodeFitness } from './functions/node-fitness.ts';
 import { KeptRoom } from './kept-room.ts';
 import { type Misfits, programOf } from './misfits.ts';
 import type { Offers } from './offer-index.ts';
@@ -37,6 +39,7 @@ export interface PlacerDependencies extends CrowdingDependencies {
   /** Runs that a node may still be given before it has taken those that it was. */
   readonly credit: (node: NodeId) => number;
   readonly misfits: Pick<Misfits, 'for'>;
+  readonly fitness: Pick<NodeFitness, 'unfitFor'>;
   readonly suspects: Pick<Suspects, 'keptFrom'>;
   readonly slow: Pick<SlowNodes, 'has' | 'isEmpty'>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -51,14 +54,15 @@ export class Placer {
   readonly #nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
 
   constructor(dependencies: PlacerDependencies) {
-    const { misfits, suspects } = dependencies;
+    const { misfits, fitness, suspects } = dependencies;
     this.#deps = dependencies;
     this.#room = new KeptRoom(dependencies);
     this.#preferences = new Preferences(dependencies);
     this.#crowding = new Crowding(dependencies);
     this.#rules = {
-      unfitFor: (run) => [...misfits.for(run), suspects.keptFrom(run)],
-      kindOf: (run) => (run.deaths || run.unfit ? null : programOf(run.spec)),
+      unfitFor: (run) => [fitness.unfitFor(run.spec), ...misfits.for(run), suspects.keptFrom(run)],
+      kindOf: (run) =>
+        run.deaths || run.unfit || fitness.unfitFor(run.spec).size > 0 ? null : programOf(run.spec),
       penaltyFor: (spec) => this.#preferences.penaltyFor(spec),
       room: this.#room,
     };
@@ -114,7 +118,7 @@ export class Placer {
 
   /** Whether a node other than these could start the run, sooner or later. */
   hasOther(run: Run, than: ReadonlySet<NodeId>): boolean {
-    const unfit = [than, ...this.#deps.misfits.for(run)];
+    const unfit = [than, this.#deps.fitness.unfitFor(run.spec), ...this.#deps.misfits.for(run)];
     const could = (offer: DomainOffer): boolean =>
       couldHold(run.spec, offer, this.#room) && !unfit.some((nodes) => nodes.has(offer.node));
     return this.#deps.offers().all.some(could);

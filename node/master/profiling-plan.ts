@@ -31,7 +31,12 @@ export function nextToProfile(runs: Iterable<Run>, { profiles, hasFailed }: Know
 function isRepeatable({ spec, state, result }: Run): boolean {
   if (state !== 'succeeded' || spec.purpose !== 'run' || result === null) return false;
   const isQuick = result.executionTimeNs <= SIMULATED_UNASKED_S * 1e9;
-  return isQuick && spec.secrets.length === 0 && saysOnlySize(spec);
+  return (
+    isQuick &&
+    spec.secrets.length === 0 &&
+    (spec.inputs ?? spec.sizeGuess) === undefined &&
+    saysOnlySize(spec)
+  );
 }
 
 const saysOnlySize = (spec: RunSpec): boolean =>

@@ -8,7 +8,7 @@ import { TRAITS } from '../llc/profiler-traits.ts';
 import { pagesOf } from '../state/run-times.ts';
 
 /** Why there is no measurement. `instrument`: the program is well, but could not be measured in this way. */
-export type Failure = { readonly kind: 'request' | 'instrument' } & ApiFailure;
+export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: string } & ApiFailure;
 
 export interface Reading extends Pick<Measurement, 'seconds' | 'processes'> {
   /** Bytes a second to and from memory; null: not known. */

@@ -28,6 +28,7 @@ export function receiptOf(
   believedOn: (cache: CacheGeometry) => Believed | undefined,
 ): Receipt | null {
   if (spec.purpose !== 'run' || state !== 'succeeded' || !assignment || !result?.llc) return null;
+  if (spec.sizeGuess !== undefined) return null;
   const had = waysHad(result, assignment.ways, result.llc.ways);
   if (had === null) return null;
   const believed = had.fewest >= result.llc.ways ? FLAT : believedOn(result.llc);

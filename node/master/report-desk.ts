@@ -10,6 +10,7 @@ import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../ports.ts';
 import { startRun } from '../state/run-lifecycle.ts';
 import type { Tables } from '../state/tables.ts';
+import type { OutputIntake } from './files/output-intake.ts';
 import { storeOutput } from './outputs.ts';
 import type { Propose } from './propose.ts';
 
@@ -18,6 +19,7 @@ export interface ReportDeskDependencies {
   readonly propose: Propose;
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly outputs: Pick<OutputIntake, 'take'>;
   /** Whether a run that this node could not start may go to another. */
   readonly mayMove: (run: Run, from: NodeId) => boolean;
   readonly clock: Clock;
@@ -71,7 +73,7 @@ export class ReportDesk {
   }
 
   report(from: NodeId, report: AttemptReport): Promise<ControlResponse> {
-    return oneAtATime(this.#reporting, report.runId, () => this.#take(from, report));
+    return oneAtATime(this.#reporting, report.runId, () => this.#takeWithOutputs(from, report));
   }
 
   /** Queues the run again at once; the attempt doesn't count. */
@@ -83,6 +85,29 @@ export class ReportDesk {
     return this.#propose({
       ...{ type: 'run-requeue', runId, attempt, reason: 'its node was stopped', atMs },
       excused: true,
+    });
+  }
+
+  async #takeWithOutputs(from: NodeId, report: AttemptReport): Promise<ControlResponse> {
+    const run = this.#runOf(from, report);
+    const { result } = report;
+    if (run === null || result === null || (result.files ?? result.value) === undefined)
+      return this.#take(from, report);
+    const taken = await this.#deps.outputs.take(run, from, result);
+    if (taken.ok) {
+      using _reservation = taken.value;
+      return await this.#take(from, report);
+    }
+    const { isFinal, message } = taken.error;
+    this.#deps.logger.warn({ run: report.runId, reason: message }, 'run outputs not stored');
+    if (!isFinal) return AGAIN;
+    const { files: _files, value: _value, ...rest } = result;
+    const error = [report.error ?? [], `its outputs could not be stored: ${message}`].flat().join('; ');
+    return this.#take(from, {
+      ...report,
+      result: rest,
+      error,
+      state: report.state === 'succeeded' ? 'failed' : report.state,
     });
   }
 

@@ -1,6 +1,8 @@
 /** What the master is asked for, whoever asks: REST's bodies as plain data. */
+
 import type { Readable } from 'node:stream';
 import type { Needs } from '../../protocols/schema/fields.ts';
+import type { FunctionSettings } from '../../protocols/schema/function.ts';
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { Schedule } from '../../protocols/schema/schedule.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
@@ -8,6 +10,7 @@ import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
 import type { AuditEntry, MemberRole, Scope } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
+import type { CallRequest } from './functions/function-call.ts';
 import type { QualifiedName } from './names.ts';
 
 export interface UploadFields {
@@ -24,6 +27,7 @@ export interface UploadFields {
   readonly needs?: Needs;
   /** Runs of its function at a time. Absent: as many as before. */
   readonly maxRunning?: number;
+  readonly settings?: FunctionSettings;
 }
 
 export interface Upload {
@@ -36,14 +40,13 @@ export interface Upload {
    * called before that, it throws. `name` is the function name; null: the file name without its extension.
    */
   readonly fields: () => UploadFields;
+  readonly onWarning?: (message: string) => void;
 }
 
-export interface ExecuteRequest {
+export interface ExecuteRequest extends Omit<CallRequest, 'after'> {
   readonly taskId: string;
   /** The task must be of this tenant, or of a part of it. Null or absent: of any. */
   readonly within?: string | null;
-  readonly command: string;
-  readonly inputSize: number;
   readonly timeLimitMs: number | null;
   readonly idempotencyKey: string | null;
   /** Absent: it belongs to no trace. */
@@ -83,7 +86,12 @@ export type Urgency = Pick<
   | 'needs'
 >;
 
-export interface SubmitRequest extends Urgency, Pick<RunSpec, 'traceparent'> {
+export interface SubmitRequest
+  extends Urgency,
+    Pick<RunSpec, 'traceparent'>,
+    Pick<CallRequest, 'inputs' | 'outputs'> {
+  /** Reject a plain program, which has no return value. */
+  readonly requiresHandler?: true;
   /** Whose function it is. Absent: the default one. */
   readonly tenant?: string;
   /** Runs that it comes after must be of this tenant, or of a part of it. Absent: of any. */

@@ -1,21 +1,24 @@
 /** Runs as clients ask for them: predicted, admitted, awaited. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { DEFAULT_MAX_SLOWDOWN } from '../../predictor/choose-ways.ts';
-import { MAX_PARAMETERS_BYTES, MAX_WAYS, type Needs } from '../../protocols/schema/fields.ts';
+import { supports } from '../../protocols/schema/features.ts';
+import { MAX_WAYS, type Needs } from '../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { type Mode, type Run, type RunChoice, type RunSpec, runsBefore } from '../../protocols/schema/run.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
-import { hasParameters, hasSecrets, isAfter } from '../state/inputs.ts';
+import { isAfter } from '../state/inputs.ts';
 import type { Tables } from '../state/tables.ts';
+import { requireFeature } from './feature-level.ts';
+import { type CallRequest, type FunctionCall, prepareCall } from './functions/function-call.ts';
 import { storedKey } from './idempotency-keys.ts';
 import { resolveFunction } from './names.ts';
 import type { ExecuteRequest, RunRequest, SubmitRequest } from './requests.ts';
+import { type Compare, comparedInput, comparedNeeds, firstOf, sameOrConflict } from './run-comparison.ts';
 import type { Scheduler } from './scheduler.ts';
-import { inputSizeOf } from './submission.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
 import type { Vault } from './vault.ts';
 import { recordedChoice, type WayPlan, type WayPlanner } from './way-planner.ts';
@@ -26,6 +29,7 @@ export interface RunServiceOptions {
 
 export interface RunServiceDependencies {
   readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly scheduler: Pick<Scheduler, 'admit'>;
   readonly planner: Pick<WayPlanner, 'plan'>;
   readonly vault: Pick<Vault, 'seal'>;
@@ -33,9 +37,7 @@ export interface RunServiceDependencies {
   readonly random: Random;
 }
 
-type SpecOf = Pick<RunSpec, 'command' | 'inputSize' | 'parameters' | 'idempotencyKey' | 'traceparent'> & {
-  readonly timeLimitMs: number | null;
-};
+type SpecOf = Pick<RunSpec, 'idempotencyKey' | 'traceparent'> & { readonly timeLimitMs?: number | null };
 
 /** What it is given of the cache, and why. */
 interface Share {
@@ -74,8 +76,10 @@ export class RunService {
     const changed: Compare = (spec) =>
       firstOf({
         task_id: spec.taskId === request.taskId,
-        command: spec.command === request.command,
-        ...comparedInput(spec, { ...request, parameters: null }),
+        command: [spec.command, this.#deps.tables.task(spec.taskId)?.deployment?.handler?.runtime].includes(
+          request.command ?? spec.command,
+        ),
+        ...comparedInput(spec, this.#deps.tables.task(spec.taskId), request),
         race: request.race === spec.race,
       });
     // Before its task is looked for, which may have been deleted since.
@@ -88,11 +92,11 @@ export class RunService {
     if (repeated) return repeated;
     const task = taskOf(this.#deps.tables, request);
     if (!task) return unknownTask(request.taskId);
-    const refused = refuseCommand(task, request.command);
-    if (refused) return refused;
-    const plan = this.#deps.planner.plan(task, request);
+    const call = this.#prepare(task, request);
+    if (!call.ok) return call;
+    const plan = this.#plan(task, call.value, request.maxSlowdown);
     if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
-    const spec = this.#spec(task, { ...request, idempotencyKey: key, parameters: null }, share(plan));
+    const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
     return this.#admit({ ...spec, ...(request.race && { race: true }) }, request.secrets, changed);
   }
 
@@ -113,20 +117,7 @@ export class RunService {
       race,
       needs,
     } = request;
-    const { parameters, within } = request;
-    if (parameters !== null && Buffer.byteLength(parameters) > MAX_PARAMETERS_BYTES) {
-      return fail({
-        code: 'TOO_LARGE',
-        message: `parameters are at most ${MAX_PARAMETERS_BYTES / 1024} KiB as JSON; put larger input into the task's file`,
-      });
-    }
-    const inputSize = inputSizeOf(parameters);
-    if (inputSize === null) {
-      return fail({
-        code: 'BAD_REQUEST',
-        message: `parameters.input_size must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}; leave it out to use the size of the parameters in bytes`,
-      });
-    }
+    const { within } = request;
     const resolved = resolveFunction(tables, { tenant, name: request.functionName });
     // By name: a newer task may have taken it since. That of a deleted task isn't known any more.
     const isAsked = (task: Task | undefined) =>
@@ -149,7 +140,7 @@ export class RunService {
       firstOf({
         tenant: tenantOf(spec) === tenant,
         function_name: isAsked(tables.task(spec.taskId)),
-        ...comparedInput(spec, { ...request, inputSize, parameters }),
+        ...comparedInput(spec, tables.task(spec.taskId), request),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
         priority: (priority ?? 0) === (spec.priority ?? 0),
         after: isAfter(spec, after),
@@ -175,52 +166,55 @@ export class RunService {
     });
     if (missing !== undefined)
       return fail({ code: 'NOT_FOUND', message: `there is no run ${missing} to be carried out after` });
-    const { command } = task;
-    if (command === null) {
-      return fail({
-        code: 'UNPROCESSABLE',
-        message: `it is not known how to start ${task.fileName}; upload it again with the field command, or with a #! line`,
-      });
+    if (request.requiresHandler && !task.deployment?.handler) {
+      const message = `${task.name} is a plain program and has no return value: run it with POST /submit`;
+      return fail({ code: 'UNPROCESSABLE', message });
     }
-    const plan = this.#deps.planner.plan(task, {
-      command,
-      inputSize,
-      maxSlowdown: request.maxSlowdown,
-    });
-    const spec = {
-      command,
-      inputSize,
-      parameters,
-      timeLimitMs,
-      idempotencyKey: key,
-      ...(request.traceparent !== undefined && { traceparent: request.traceparent }),
-    };
-    const planned = this.#spec(task, spec, share(plan));
+    const call = this.#prepare(task, request);
+    if (!call.ok) return call;
+    const plan = this.#plan(task, call.value, request.maxSlowdown);
+    const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
     const own = { ...planned, ...urgency, ...needsOf(task, needs) };
     return this.#admit(own, request.secrets, changed);
   }
 
   /** One measurement of a benchmark. */
-  measure(request: ExecuteRequest, plan: MeasurePlan): Promise<Answer<Run>> {
+  measure(
+    request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,
+    plan: MeasurePlan,
+  ): Promise<Answer<Run>> {
     const task = this.#deps.tables.task(request.taskId);
     if (!task) return Promise.resolve(unknownTask(request.taskId));
-    const refused = refuseCommand(task, request.command);
-    if (refused) return Promise.resolve(refused);
+    const call = this.#prepare(task, request);
+    if (!call.ok) return Promise.resolve(call);
     const spec = this.#spec(
       task,
-      { ...request, parameters: null, idempotencyKey: null },
+      call.value,
+      { ...request, idempotencyKey: null },
       { mode: 'INOP', ways: plan.ways, choice: null, sensitive: true },
     );
     return this.#deps.scheduler.admit({ ...spec, ...plan, purpose: 'benchmark' });
   }
 
-  #spec(task: Task, request: SpecOf, share: Share): RunSpec {
+  #prepare(task: Task, request: CallRequest): Answer<FunctionCall> {
+    const supported =
+      (request.inputs ?? request.outputs) === undefined ? null : requireFeature('functions', this.#deps);
+    return supported?.ok === false ? supported : prepareCall(this.#deps.tables, task, request);
+  }
+
+  #plan(task: Task, { command, inputSize, sizeGuess }: FunctionCall, maxSlowdown: number | null): Share {
+    const { planner } = this.#deps;
+    return share(
+      planner.plan(task, { command, inputSize, maxSlowdown, ...(sizeGuess && { isGuessed: true }) }),
+    );
+  }
+
+  #spec(task: Task, { sizeGuess, ...call }: FunctionCall, request: SpecOf, share: Share): RunSpec {
     return {
       id: this.#deps.random.id(),
       taskId: task.id,
-      command: request.command,
-      inputSize: request.inputSize,
-      parameters: request.parameters,
+      ...call,
+      ...(sizeGuess && supports(this.#deps.tables.featureLevel, 'functions') && { sizeGuess }),
       droppedParameters: null,
       secrets: [],
       purpose: 'run',
@@ -228,7 +222,7 @@ export class RunService {
       ways: Math.min(share.ways, mostWays(this.#deps.tables, tenantOf(task))),
       pinnedTo: null,
       measure: null,
-      timeLimitMs: request.timeLimitMs ?? this.#options.timeLimitMs,
+      timeLimitMs: request.timeLimitMs ?? task.settings?.timeLimitMs ?? this.#options.timeLimitMs,
       idempotencyKey: request.idempotencyKey,
       createdAtMs: this.#deps.clock.nowMs(),
       ...(task.tenant !== undefined && { tenant: task.tenant }),
@@ -272,51 +266,8 @@ export function taskOf(
   { taskId, within = null }: Pick<ExecuteRequest, 'taskId' | 'within'>,
 ): Task | undefined {
   const task = tables.task(taskId);
-  return task && (within === null || isWithin(tenantOf(task), within)) ? task : undefined;
+  return task && !task.staged && (within === null || isWithin(tenantOf(task), within)) ? task : undefined;
 }
-
-function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
-  const { spec } = run;
-  const what = changed(spec);
-  if (what === null) return succeed(run);
-  return fail({
-    code: 'CONFLICT',
-    message: `the Idempotency-Key already made run ${spec.id}, which asked for something else (${what} differs); use a new key`,
-  });
-}
-
-/** Whoever may run a task could else have its secrets printed by another program than the one that they are for. */
-function refuseCommand({ id, command, secrets }: Task, asked: string): Answer<never> | null {
-  if (secrets.length === 0 || command === asked) return null;
-  return fail({
-    code: 'UNPROCESSABLE',
-    message: `task ${id} has secrets, which are for its own command only (${command}): give that one, or upload the file again with another`,
-  });
-}
-
-/** What a request asks for that a run does not, as the request names it; null: nothing. */
-type Compare = (spec: RunSpec) => string | null;
-
-const firstOf = (same: Readonly<Record<string, boolean>>): string | null =>
-  Object.entries(same).find(([, isSame]) => !isSame)?.[0] ?? null;
-
-type Input = Pick<RunRequest, 'inputSize' | 'secrets' | 'maxSlowdown'> & {
-  readonly parameters: string | null;
-};
-
-/** What a request left to the task isn't known any more. */
-const comparedNeeds = ({ needs }: RunSpec, { memoryBytes, cpus }: Needs = {}) => ({
-  memory_bytes: memoryBytes === undefined || memoryBytes === needs?.memoryBytes,
-  cpus: cpus === undefined || cpus === needs?.cpus,
-});
-
-/** Of a run whose ways nobody chose it isn't known what slowdown was allowed. */
-const comparedInput = (spec: RunSpec, { inputSize, parameters, secrets, maxSlowdown }: Input) => ({
-  input_size: spec.inputSize === inputSize,
-  parameters: hasParameters(spec, parameters),
-  secrets: hasSecrets(spec, secrets),
-  max_slowdown: spec.choice === null || spec.choice.maxSlowdown === (maxSlowdown ?? DEFAULT_MAX_SLOWDOWN),
-});
 
 export function unknownTask(id: string): {
   readonly ok: false;

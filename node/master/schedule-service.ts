@@ -1,4 +1,5 @@
 /** Makes, shows, pauses and deletes schedules. `Timekeeper` has their runs made. */
+
 import { supports } from '../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { RunState } from '../../protocols/schema/run.ts';
@@ -14,6 +15,7 @@ import type { Tables } from '../state/tables.ts';
 import { readTimetable } from '../timetable.ts';
 import { nextDue } from './due-times.ts';
 import { requireFeature } from './feature-level.ts';
+import { prepareCall } from './functions/function-call.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from './names.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { ScheduleRequest } from './requests.ts';
@@ -102,7 +104,7 @@ export class ScheduleService {
 
   #sameOrConflict(state: ScheduleState, wanted: ScheduleRequest): Answer<ScheduleView> {
     const { schedule } = state;
-    const isSame = Object.entries(wanted).every(
+    const isSame = Object.entries({ timeLimitMs: undefined, ...wanted }).every(
       ([key, value]) => schedule[key as keyof ScheduleRequest] === value,
     );
     if (isSame) return succeed(this.#view(state));
@@ -115,11 +117,10 @@ export class ScheduleService {
     const { tables } = this.#deps;
     const found = resolveFunction(tables, { tenant: tenantOf(request), name: request.functionName });
     if (!found.ok) return found;
-    const task = found.value;
-    if (task.command === null) {
-      const message = `it is not known how to start ${task.fileName}; upload it again with a command`;
-      return fail({ code: 'UNPROCESSABLE', message });
-    }
+    const call = prepareCall(tables, found.value, request);
+    if (!call.ok) return call;
+    const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
+    if (supported?.ok === false) return supported;
     if (tables.schedules.all().length >= MAX_SCHEDULES) {
       const message = `there are ${MAX_SCHEDULES} schedules, which is the most; delete one first`;
       return fail({ code: 'CONFLICT', message });

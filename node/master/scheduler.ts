@@ -29,6 +29,7 @@ import { type CrowdingDependencies, FEW_DOMAINS } from './crowding.ts';
 import { DeferredRuns } from './deferred-runs.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { FunctionLimits } from './function-limits.ts';
+import { NodeFitness } from './functions/node-fitness.ts';
 import { Misfits } from './misfits.ts';
 import { OfferBook } from './offer-book.ts';
 import type { DomainOffer } from './offers.ts';
@@ -77,6 +78,8 @@ export interface SchedulerDependencies {
   readonly term: () => number;
   /** What is known of a run on a cache; null: nothing. */
   readonly expected: CrowdingDependencies['expected'];
+  /** Why a run has to wait for its dependencies to be built; null if it does not. */
+  readonly awaitsBuild?: (spec: RunSpec) => string | null;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -87,6 +90,7 @@ export class Scheduler {
   readonly #deps: SchedulerDependencies;
   readonly #pending = new PendingPlacements();
   readonly #misfits: Misfits;
+  readonly #fitness: NodeFitness;
   readonly #slow: SlowNodes;
   readonly #suspects: Suspects;
   readonly #shares: Shares;
@@ -110,6 +114,7 @@ export class Scheduler {
     this.#options = options;
     this.#deps = dependencies;
     this.#misfits = new Misfits(dependencies.clock);
+    this.#fitness = new NodeFitness(dependencies);
     this.#slow = new SlowNodes(dependencies);
     this.#shares = new Shares({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
     this.#limits = new FunctionLimits(dependencies);
@@ -120,12 +125,14 @@ export class Scheduler {
       hasOther: (run, than) => this.#placer.hasOther(run, than),
     });
     this.#suspects = suspects;
-    this.#deferred = new DeferredRuns({ ...dependencies, suspects, onReady: (run) => this.#follow(run) });
+    const holds = (run: Run): string | null =>
+      suspects.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
+    this.#deferred = new DeferredRuns({ ...dependencies, holds, onReady: (run) => this.#follow(run) });
     this.#drain = new QueueDrain(dependencies.clock);
     this.#book = new OfferBook({ ...dependencies, pending: this.#pending.lent });
     this.#placer = new Placer({
       ...dependencies,
-      ...{ misfits: this.#misfits, slow: this.#slow, suspects },
+      ...{ misfits: this.#misfits, fitness: this.#fitness, slow: this.#slow, suspects },
       offers: () => this.#book.current(),
       credit: (node) => this.#creditOf(node),
     });
@@ -135,8 +142,12 @@ export class Scheduler {
     this.#running = true;
     for (const run of this.#deps.tables.activeRuns()) this.#follow(run);
     this.#book.start();
-    for (const { notice } of this.#deps.tables.members().flatMap(({ id }) => this.#deps.board.get(id) ?? []))
+    for (const { notice } of this.#deps.tables
+      .members()
+      .flatMap(({ id }) => this.#deps.board.get(id) ?? [])) {
       this.#misfits.heard(notice);
+      this.#fitness.update(notice);
+    }
     this.#stops = [
       this.#deps.tables.onApplied((command, result) => this.#onApplied(command, result)),
       this.#deps.board.onHeard((notice) => this.#onHeard(notice)),
@@ -161,7 +172,7 @@ export class Scheduler {
    */
   mayMove(run: Run, from: NodeId): boolean {
     const { unfit = [], spec } = run;
-    if (spec.purpose !== 'run' || spec.pinnedTo !== null || unfit.length + 1 >= MAX_UNFIT) return false;
+    if (spec.purpose === 'benchmark' || spec.pinnedTo !== null || unfit.length + 1 >= MAX_UNFIT) return false;
     const isOther = ({ node, takesRuns }: DomainOffer): boolean =>
       takesRuns !== false && node !== from && !unfit.includes(node);
     return this.domains().some(isOther);
@@ -208,7 +219,8 @@ export class Scheduler {
   /** Commits a new run, placed or waiting. */
   async admit(spec: RunSpec): Promise<Answer<Run>> {
     const candidate = createRun(spec, null);
-    const assignment = spec.after === undefined ? this.#placeNow(candidate) : null;
+    const assignment =
+      spec.after === undefined && !this.#deps.awaitsBuild?.(spec) ? this.#placeNow(candidate) : null;
     const full = assignment ? null : this.#fullQueueOf(spec);
     const retryAfterSeconds = this.#drain.retryAfterSeconds(this.#options.queueLimit);
     if (full !== null) return fail({ code: 'QUEUE_FULL', message: full, retryAfterSeconds });
@@ -379,7 +391,10 @@ export class Scheduler {
     if (!result.ok) return;
     if (command.type === 'member-put' || command.type === 'member-admit') this.#touch(command.member.id);
     if (command.type === 'member-remove' || command.type === 'member-drain') this.#touch(command.id);
-    if (command.type === 'member-remove') this.#misfits.heard({ node: command.id });
+    if (command.type === 'member-remove') {
+      this.#misfits.heard({ node: command.id });
+      this.#fitness.remove(command.id);
+    }
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
@@ -452,6 +467,7 @@ export class Scheduler {
 
   #onHeard(notice: CapacityNotice): void {
     this.#book.heard(notice);
+    this.#fitness.update(notice);
     this.#misfits.heard(notice);
     this.#isSettled = false;
     this.#pumpSoon();

@@ -43,7 +43,9 @@ export class SlowNodes {
   ran({ spec, result }: Run, node: NodeId): void {
     const { tables, clock, logger } = this.#deps;
     if (spec.purpose !== 'run' || result === null || result.warm) return;
-    const alike = tables.runTimes(spec.taskId).filter(({ inputSize }) => inputSize === spec.inputSize);
+    const alike = tables
+      .runTimes(spec.taskId, { withGuessed: true })
+      .filter(({ inputSize }) => inputSize === spec.inputSize);
     const [seconds, usual] = [result.executionTimeNs / 1e9, usualSeconds(spec, alike, [])];
     if (usual === null || seconds < LEAST_SECONDS) return;
     if (seconds < MUCH_LONGER * usual) {

@@ -70,7 +70,11 @@ export class Stragglers {
       const tookMs = nowMs - assignment.atMs;
       // Its node may have died of it: one is enough at a time.
       if (tookMs < LEAST_MS || run.deaths !== undefined) return [];
-      const seconds = usualSeconds(spec, tables.runTimes(spec.taskId), tables.profiles(spec.taskId));
+      const seconds = usualSeconds(
+        spec,
+        tables.runTimes(spec.taskId, { withGuessed: true }),
+        tables.profiles(spec.taskId),
+      );
       if (seconds === null || tookMs < MUCH_LONGER * seconds * 1000) return [];
       return [{ run, expectedMs: Math.round(seconds * 1000), excess: tookMs / seconds }];
     });

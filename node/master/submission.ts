@@ -53,6 +53,7 @@ const PLAIN_PATH = /^[\w.+/-]+$/;
  */
 export function commandFor(path: string, head: Uint8Array): string | null {
   const isProgram = ELF.every((byte, at) => head[at] === byte);
+  if (extname(path).toLowerCase() === '.jar' && shebangOf(head) === null) return 'java -jar';
   return interpreterOf(path) ?? shebangOf(head) ?? (isProgram && PLAIN_PATH.test(path) ? `./${path}` : null);
 }
 

@@ -1,22 +1,30 @@
 /** Uploads: a file on the disks of a majority first, then a row in the tasks table. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { FileShelf, IngestFailure } from '../../protocols/blob/index.ts';
+import type { FileShelf } from '../../protocols/blob/index.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
+import type { Secret } from '../../protocols/schema/secret.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import { DEFAULT_TENANT, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
+import { definesOnlyHandler } from '../runtimes/detect.ts';
+import { dependencyBlobs } from '../state/blobs.ts';
 import type { Tables } from '../state/tables.ts';
-import { parseVersion } from '../state/task-versions.ts';
+import { parseVersion, withEnvironment } from '../state/task-versions.ts';
 import { Turns } from '../turns.ts';
 import { isArchive, unpack } from '../worker/archive.ts';
 import { splitCommand } from '../worker/command.ts';
 import { warmWords } from '../worker/warm/shims.ts';
+import { requireFeature } from './feature-level.ts';
+import { refuseUpload } from './files/file-service.ts';
+import { overQuota } from './files/storage-quota.ts';
+import { parseTemplate } from './functions/argument-template.ts';
+import { SOURCE_BYTES } from './functions/inspect-bundle.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { Upload } from './requests.ts';
 import { commandFor, flawOf, functionNameOf } from './submission.ts';
-import { isTenant, storedBytes, unknownTenant } from './tenant-service.ts';
+import { isTenant, unknownTenant } from './tenant-service.ts';
 import { STALE_KEY, type Vault } from './vault.ts';
 
 export interface TaskServiceOptions {
@@ -26,7 +34,16 @@ export interface TaskServiceOptions {
 export interface TaskServiceDependencies {
   readonly tables: Pick<
     Tables,
-    'members' | 'tasks' | 'task' | 'tenants' | 'taskNamed' | 'versionsOf' | 'profiles'
+    | 'members'
+    | 'tasks'
+    | 'task'
+    | 'tenants'
+    | 'taskNamed'
+    | 'versionsOf'
+    | 'profiles'
+    | 'runs'
+    | 'files'
+    | 'featureLevel'
   >;
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly shelf: FileShelf;
@@ -36,6 +53,8 @@ export interface TaskServiceDependencies {
   readonly clock: Clock;
   readonly random: Random;
 }
+
+type TaskDraft = Omit<Task, 'id'> & Partial<Pick<Task, 'id'>>;
 
 export class TaskService {
   readonly #options: TaskServiceOptions;
@@ -61,13 +80,13 @@ export class TaskService {
       this.#options.maxUploadBytes,
     );
     if (!stored.ok) return refuseUpload(stored.error);
-    const { name, command, entry, environment, secrets, warm, needs, maxRunning } = upload.fields();
+    const { name, command, entry, environment, secrets, warm, needs, maxRunning, settings } = upload.fields();
     const words = command === null ? null : splitCommand(command);
     if (words && !words.ok) return fail({ code: 'BAD_REQUEST', message: words.error.message });
     const started = await this.#lookInto(upload.fileName, stored.value.sha256, entry, Buffer.concat(head));
     if (!started.ok) return started;
     const start = command ?? commandFor(entry ?? upload.fileName, started.value);
-    const flaw = flawOf(entry ?? upload.fileName, started.value, start);
+    const flaw = flawOf(entry ?? upload.fileName, started.value.subarray(0, 512), start);
     if (flaw !== null) return fail({ code: 'BAD_REQUEST', message: flaw });
     if (start === null && secrets.length > 0) {
       return fail({
@@ -77,45 +96,87 @@ export class TaskService {
     }
     const obstacle = warm === 0 ? null : obstacleToWarm(start, secrets.length > 0);
     if (obstacle !== null) return fail({ code: 'BAD_REQUEST', message: obstacle });
-    const functionName = name ?? functionNameOf(upload.fileName);
-    if (parseVersion(functionName) !== null) {
-      return fail({
-        code: 'BAD_REQUEST',
-        message: `${functionName} would be a version of a function: give another name, in the field "name"`,
-      });
-    }
-    const replicated = await this.#deps.replicate(stored.value.sha256);
-    if (!replicated.ok) return replicated;
-    const own = {
-      name: functionName,
+    const draft: TaskDraft = {
+      name: name ?? functionNameOf(upload.fileName),
       fileName: upload.fileName,
       sha256: stored.value.sha256,
+      size: stored.value.size,
       command: start,
+      secrets: [],
+      createdAtMs: this.#deps.clock.nowMs(),
       ...(entry !== null && { entry }),
       ...(environment.length > 0 && { environment }),
       ...(needs !== undefined && { needs }),
+      ...(settings !== undefined && { settings }),
+      ...(maxRunning !== undefined && { maxRunning }),
+      ...(warm > 0 && { warm }),
+      ...(tenant !== DEFAULT_TENANT && { tenant }),
     };
-    const newest = tables.taskNamed(functionName, tenant);
+    const valid = this.validate(draft);
+    if (!valid.ok) return valid;
+    const file = entry ?? upload.fileName;
+    if (
+      started.value.length < SOURCE_BYTES &&
+      definesOnlyHandler(file, Buffer.from(started.value).toString())
+    )
+      upload.onWarning?.(
+        `${file} only defines a handler, which an uploaded task never calls: use "fsched deploy" (POST /functions) instead`,
+      );
+    const replicated = await this.#deps.replicate(stored.value.sha256);
+    return replicated.ok ? this.publish(draft, secrets) : replicated;
+  }
+
+  /** Checks the name and the settings of a future version. */
+  validate({ name, settings }: TaskDraft): Answer<void> {
+    const { tables, board } = this.#deps;
+    if (parseVersion(name) !== null) {
+      return fail({
+        code: 'BAD_REQUEST',
+        message: `${name} would be a version of a function: give another name, in the field "name"`,
+      });
+    }
+    if (settings === undefined) return succeed(undefined);
+    const template = settings.args === undefined ? null : parseTemplate(settings.args);
+    if (template?.ok === false) return fail({ code: 'BAD_REQUEST', message: template.error });
+    const supported = requireFeature('functions', this.#deps);
+    if (
+      !supported.ok ||
+      !settings.network ||
+      tables.members().some(({ id }) => board.get(id)?.notice.allowsNetwork)
+    )
+      return supported;
+    return fail({
+      code: 'CONFLICT',
+      message: `${name} needs network access, which no node allows: start nodes with --allow-network`,
+    });
+  }
+
+  /** Makes the draft the newest version of its function. A quorum must already have its blobs. */
+  async publish({ maxRunning, ...draft }: TaskDraft, secrets: readonly Secret[]): Promise<Answer<Task>> {
+    const { tables } = this.#deps;
+    const newest = tables.taskNamed(draft.name, tenantOf(draft));
     const isNewest =
       newest !== undefined &&
-      isSameProgram(newest, own) &&
-      (newest.warm ?? 0) === warm &&
-      isDeepStrictEqual(newest.needs, needs);
-    if (isNewest && newest.secrets.length + secrets.length === 0) return this.#limited(newest, maxRunning);
-    const full = overQuota(tables, tenant, stored.value.size);
+      isSameProgram(newest, draft) &&
+      newest.warm === draft.warm &&
+      isDeepStrictEqual([newest.needs, newest.settings], [draft.needs, draft.settings]);
+    if (isNewest && newest.secrets.length + secrets.length === 0) {
+      for (const environment of draft.deployment?.dependencies?.environments ?? [])
+        if (withEnvironment(newest, environment) !== null)
+          await this.#deps.propose({ type: 'task-environment', taskId: newest.id, environment });
+      return this.#limited(newest, maxRunning);
+    }
+    const full = overQuota(tables, tenantOf(draft), () => ({ task: draft, files: dependencyBlobs(draft) }));
     if (full !== null) return fail({ code: 'TOO_LARGE', message: full });
-    const id = this.#deps.random.id();
+    const { id = this.#deps.random.id() } = draft;
     const sealed = await this.#deps.vault.seal(`task ${id}`, secrets);
     if (!sealed.ok) return sealed;
     const task: Task = {
+      ...draft,
       id,
-      ...own,
-      size: stored.value.size,
       secrets: sealed.value,
       createdAtMs: this.#deps.clock.nowMs(),
-      ...(warm > 0 && { warm }),
       ...(newest?.maxRunning !== undefined && { maxRunning: newest.maxRunning }),
-      ...(tenant !== DEFAULT_TENANT && { tenant }),
     };
     const outcome = await this.#deps.propose({ type: 'task-create', task });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -171,25 +232,22 @@ export class TaskService {
   }
 }
 
-/** Why a tenant may store no more; null: it may. The file itself goes with those that no task names. */
-function overQuota(tables: Pick<Tables, 'tasks' | 'tenants'>, tenant: string, bytes: number): string | null {
-  for (const name of lineageOf(tenant)) {
-    const most = tables.tenants.get(name)?.limits.storedBytes ?? null;
-    const has = most === null ? 0 : storedBytes(tables, name);
-    if (most !== null && has + bytes > most)
-      return `${name} may store ${most} bytes, has ${has}, and this file has ${bytes}: delete tasks that nobody needs`;
-  }
-  return null;
-}
+/** Everything that decides what a version computes and what its input sizes mean. */
+const programOf = ({
+  fileName,
+  sha256,
+  command,
+  entry,
+  environment,
+  deployment,
+  settings,
+}: TaskDraft): unknown => [
+  [fileName, sha256, command, entry, environment],
+  [deployment?.handler, deployment?.dependencies?.lock, settings?.args, settings?.sizeFrom],
+];
 
-type Program = Pick<Task, 'fileName' | 'sha256' | 'command' | 'entry' | 'environment'>;
-
-const isSameProgram = (one: Program, other: Program): boolean =>
-  one.fileName === other.fileName &&
-  one.sha256 === other.sha256 &&
-  one.command === other.command &&
-  one.entry === other.entry &&
-  isDeepStrictEqual(one.environment, other.environment);
+const isSameProgram = (one: Task, other: TaskDraft): boolean =>
+  isDeepStrictEqual(programOf(one), programOf(other));
 
 /** Why no process can stand ready for a task; null: one can. */
 function obstacleToWarm(command: string | null, hasSecrets: boolean): string | null {
@@ -202,15 +260,12 @@ function obstacleToWarm(command: string | null, hasSecrets: boolean): string | n
     : `only python3 and node can be made ready, not ${command ?? 'a task without a command'}: leave out "warm", or give such a command`;
 }
 
-/** Passes the content on and keeps its first chunk, where a `#!` line would be. */
+/** Passes the content on and keeps its start, to look for a `#!` line and for handlers. */
 async function* keepHead(content: AsyncIterable<Uint8Array>, head: Uint8Array[]): AsyncGenerator<Uint8Array> {
+  let size = 0;
   for await (const chunk of content) {
-    if (head.length === 0) head.push(chunk.slice(0, 512));
+    if (size < SOURCE_BYTES) head.push(chunk);
+    size += chunk.length;
     yield chunk;
   }
-}
-
-function refuseUpload({ code, message }: IngestFailure): Answer<never> {
-  if (code === 'DISK') return fail({ code: 'DISK_FULL', message, retryAfterSeconds: 30 });
-  return fail({ code: code === 'TOO_LARGE' ? 'TOO_LARGE' : 'BAD_REQUEST', message });
 }

@@ -1,15 +1,10 @@
 /** Tenants: made, changed, deleted, and what each has. */
+
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
-import {
-  DEFAULT_TENANT,
-  isWithin,
-  lineageOf,
-  NO_LIMITS,
-  type Tenant,
-  tenantOf,
-} from '../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, lineageOf, NO_LIMITS, type Tenant } from '../../protocols/schema/tenant.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
+import { storedBytes } from './files/storage-quota.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -68,6 +63,17 @@ export class TenantService {
   }
 
   async delete(name: string): Promise<Answer<void>> {
+    const { schedules, webhooks } = this.#deps.tables;
+    // A later tenant with this name would inherit them.
+    const triggers = [
+      ...schedules.all().map((each) => each.schedule),
+      ...webhooks.all().map((each) => each.webhook),
+    ];
+    if (name !== DEFAULT_TENANT && triggers.some(({ tenant }) => tenant === name))
+      return fail({
+        code: 'CONFLICT',
+        message: `tenant ${name} has schedules or webhooks: delete them first`,
+      });
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(undefined);
@@ -91,10 +97,6 @@ export class TenantService {
 }
 
 const UNCHANGED: Tenant = { name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs: 0 };
-
-/** Of its uploaded files, with those of its parts. */
-export const storedBytes = (tables: Pick<Tables, 'tasks'>, name: string): number =>
-  tables.tasks().reduce((sum, task) => sum + (isWithin(tenantOf(task), name) ? task.size : 0), 0);
 
 /** Whether there is such a tenant: the default one always is. */
 export const isTenant = ({ tenants }: Pick<Tables, 'tenants'>, name: string): boolean =>

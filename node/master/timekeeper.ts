@@ -128,6 +128,7 @@ export class Timekeeper {
       ...(tenant !== undefined && { tenant }),
       secrets: [],
       maxSlowdown: schedule.maxSlowdown,
+      ...(schedule.timeLimitMs !== undefined && { timeLimitMs: schedule.timeLimitMs }),
       idempotencyKey: keyOfDue(schedule.id, dueAtMs),
     });
     return answer.ok ? null : answer.error;

@@ -29,6 +29,8 @@ export interface WayQuestion {
   /** Null: as the task is usually started. */
   readonly command: string | null;
   readonly inputSize: number;
+  /** A guessed size selects no curve, so it gets no prediction. */
+  readonly isGuessed?: true;
   /** How much slower than with the full cache it may be; null: the default. */
   readonly maxSlowdown: number | null;
 }
@@ -99,6 +101,7 @@ export class WayPlanner {
   }
 
   plan(task: Task, question: WayQuestion): WayPlan {
+    if (question.isGuessed) return this.#planGuessed(task, question);
     const { tables, predictor } = this.#deps;
     const profiles = tables.profiles(task.id);
     const { typical: domain, freeWays } = this.#outlook.view();
@@ -107,7 +110,7 @@ export class WayPlanner {
     const { evidence, prediction, seen } = this.#forecast(task, question, geometry, profiles);
     const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
     const price = generosity(freeWays);
-    const equalShare = Math.max(1, Math.floor(geometry.ways / Math.max(1, domain?.cpus ?? 1)));
+    const equalShare = this.#equalShare(geometry);
     const options = {
       maxSlowdown,
       ...(!this.#getsSpareWays(prediction, seen) && { price }),
@@ -133,6 +136,26 @@ export class WayPlanner {
     };
   }
 
+  /** An equal share. A run that limits its slowdown gets at least what the largest benchmarked size needs. */
+  #planGuessed(task: Task, { command, maxSlowdown }: WayQuestion): WayPlan {
+    const sizes = this.#deps.tables.profiles(task.id).map(({ inputSize }) => inputSize);
+    const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
+    const needed = maxSlowdown === null ? 0 : (largest.choice?.needed ?? 0);
+    return {
+      ...largest,
+      mode: largest.mode === 'INOP' ? 'INOP' : 'ASSISTED',
+      ways: Math.max(this.#equalShare(largest.geometry), Math.min(needed, largest.ways)),
+      choice: null,
+      why: 'the input size was guessed, so its cache need is unknown',
+      sensitive: true,
+      yields: false,
+    };
+  }
+
+  #equalShare({ ways }: CacheGeometry): number {
+    return Math.max(1, Math.floor(ways / Math.max(1, this.#outlook.view().typical?.cpus ?? 1)));
+  }
+
   /** Whether its node will lend it the free ways that help it, which it would keep from others if they were its own. */
   #getsSpareWays({ fullCacheSeconds }: Prediction, seen: Prediction | null): boolean {
     const isLong = (fullCacheSeconds ?? 0) >= LONG_SECONDS;
@@ -150,12 +173,12 @@ export class WayPlanner {
 
   /** Null: nothing that sees the cache was ever measured of its task. */
   expected(
-    spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize'>,
+    spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
     cache: CacheGeometry,
   ): Required<Known> | null {
     const { tables } = this.#deps;
     const task = tables.task(spec.taskId);
-    if (task === undefined) return null;
+    if (task === undefined || spec.sizeGuess !== undefined) return null;
     return this.#forecast(task, spec, cache, tables.profiles(task.id)).known;
   }
 

@@ -1,4 +1,5 @@
 /** The fastify application: hooks in their order, routes, and what is answered when something is wrong. */
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
@@ -19,8 +20,10 @@ import { traceIdOfRequest, traceRequest } from './request-trace.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import type { App, RouteContext } from './routes/context.ts';
 import { dashboardRoutes } from './routes/dashboard.ts';
+import { deploymentRoutes } from './routes/deployments.ts';
 import { eventRoutes } from './routes/events.ts';
 import { executionRoutes } from './routes/execution.ts';
+import { outputRoutes, uploadRoutes } from './routes/files.ts';
 import { predictorRoutes } from './routes/predictor.ts';
 import { runRoutes } from './routes/runs.ts';
 import { scheduleRoutes } from './routes/schedules.ts';
@@ -31,7 +34,7 @@ import { tokenRoutes } from './routes/tokens.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayBeOld } from './staleness.ts';
 import { checkTenant } from './tenancy.ts';
-import { saysTooLarge, tooLarge } from './upload.ts';
+import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
 
 export interface AppContext extends RouteContext {
@@ -94,7 +97,10 @@ export function buildApp(context: AppContext): App {
       serviceRoutes,
       taskRoutes,
       executionRoutes,
+      deploymentRoutes,
       runRoutes,
+      uploadRoutes,
+      outputRoutes,
       eventRoutes,
       scheduleRoutes,
       webhookRoutes,
@@ -143,7 +149,8 @@ function admission(app: App, context: AppContext): Admission {
       };
       context.logger.debug(line, 'request');
     });
-    if (saysTooLarge(request.headers, options.maxUploadBytes)) throw tooLarge(options.maxUploadBytes);
+    const exceeded = exceededLimit(request.raw, options);
+    if (exceeded !== null) throw tooLarge(exceeded);
     const { scope = 'read' } = request.routeOptions.config;
     // The brief answer costs less than to find out who asks.
     if (scope === 'probe') return;

@@ -8,6 +8,7 @@ import type { WayChoice } from '../../predictor/choose-ways.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../predictor/types.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import type { LogLevel, NodeId } from '../../protocols/schema/fields.ts';
+import type { StoredFile } from '../../protocols/schema/files.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { DroppedModel, LearnedFrom, ModelVersion } from '../../protocols/schema/model.ts';
 import type { Answer, Outcome } from '../../protocols/schema/outcome.ts';
@@ -18,6 +19,7 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { Room } from '../disk/reserve.ts';
 import type { DeletedTask } from '../master/delete-task.ts';
+import type { Functions } from '../master/functions/index.ts';
 import type { QualifiedName } from '../master/names.ts';
 import type { Receipt } from '../master/receipt.ts';
 import type {
@@ -66,6 +68,10 @@ export interface RunView {
   readonly receipt?: Receipt | null;
   /** Name of its function; null: that is deleted. @default null */
   readonly functionName?: string | null;
+  /** The handler's return value as JSON text. Null: there is one, but no reachable node has it. */
+  readonly value?: string | null | undefined;
+  /** The setting of its function. */
+  readonly sizeFrom?: string | undefined;
 }
 
 export interface RunPage {
@@ -207,6 +213,13 @@ export interface RestBackend {
   /** A member, for whom it lets in without a token; `null`: this node. Null: it is no member. */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
+  deploy: Functions['deploy'];
+  files(): readonly StoredFile[];
+  uploadFile(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>>;
+  deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;
+  deleteOutputs(runId: string): Promise<Answer<void>>;
+  /** The caller has checked that the request may read this blob. */
+  openBlob(sha256: string): Promise<Answer<Readable>>;
   tasks(): readonly Task[];
   task(id: string): TaskView | null;
   /** Resolves NAME or NAME@VERSION. */
@@ -229,7 +242,7 @@ export interface RestBackend {
   /** Accepts and returns at once. */
   submit(request: SubmitRequest): Promise<Answer<Run>>;
   /** Waits at most `waitMs` for the end of a run and returns it as it then is. */
-  awaitRun(id: string, waitMs: number, signal: AbortSignal): Promise<Answer<RunView>>;
+  awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>>;
   runs(filter: RunFilter): RunPage;
   knownRun(id: string): Run | null;
   runView(id: string): Promise<RunView | null>;

@@ -12,6 +12,8 @@ export interface RestOptions {
   readonly allowedHosts: readonly string[];
   /** Largest task file, bytes. @default 268435456 */
   readonly maxUploadBytes: number;
+  /** Largest body of POST /files, bytes. @default 4294967296 */
+  readonly maxFileBytes: number;
   /** Largest JSON body, bytes. @default 1048576 */
   readonly maxBodyBytes: number;
   /** Requests a second of each caller; null: any number. @default 200 */
@@ -59,6 +61,7 @@ export const restDefaults: RestOptions = {
   tls: null,
   allowedHosts: [],
   maxUploadBytes: 256 * 1024 * 1024,
+  maxFileBytes: 4 * 1024 ** 3,
   maxBodyBytes: 1024 * 1024,
   rateLimit: 200,
   maxConnections: 1024,

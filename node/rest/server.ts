@@ -22,7 +22,7 @@ import { type RestOptions, restDefaults } from './options.ts';
 import { Pace } from './pace.ts';
 import type { App } from './routes/context.ts';
 import { certificateTrouble, loadTls, TlsError, type TlsFiles, type TlsPair } from './tls.ts';
-import { saysTooLarge } from './upload.ts';
+import { exceededLimit } from './upload.ts';
 
 export class RestServerError extends Error {
   override readonly name = 'RestServerError';
@@ -234,8 +234,7 @@ class FastifyRestServer implements RestServer {
   }
 
   #createServer(handler: (request: IncomingMessage, response: ServerResponse) => void, tls: boolean): Server {
-    const { headersTimeoutMs, requestTimeoutMs, keepAliveMs, keepAliveGraceMs, maxUploadBytes } =
-      this.#options;
+    const { headersTimeoutMs, requestTimeoutMs, keepAliveMs, keepAliveGraceMs } = this.#options;
     const serve = (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request;
       if (response.socket === null) return this.#awaitTurn(socket, response, () => serve(request, response));
@@ -263,7 +262,7 @@ class FastifyRestServer implements RestServer {
     server.keepAliveTimeoutBuffer = keepAliveGraceMs;
     // A client that asks first is told "too large" before it sends a byte.
     server.on('checkContinue', (request, response) => {
-      if (saysTooLarge(request.headers, maxUploadBytes)) this.#refused.add(request);
+      if (exceededLimit(request, this.#options) !== null) this.#refused.add(request);
       else response.writeContinue();
       serve(request, response);
     });

@@ -1,18 +1,22 @@
 /** Takes a task file from a multipart form and streams it to the backend; never holds more of it than a buffer. */
+
 import { once } from 'node:events';
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { PassThrough, type Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { TSchema } from 'typebox';
-import { expected, isValid } from '../../protocols/schema/check.ts';
+import { expected, explain, isValid } from '../../protocols/schema/check.ts';
 import { MAX_COMMAND_BYTES, MAX_NAME_BYTES, type Needs } from '../../protocols/schema/fields.ts';
+import { SettingsFields, toSettings } from '../../protocols/schema/function-config.ts';
 import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import { ArchivePath, MaxRunning, type Task, type Variable, Warm } from '../../protocols/schema/task.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
 import type { UploadFields } from '../master/requests.ts';
+import { orNull } from '../or-null.ts';
 import type { RestBackend } from './backend.ts';
 import { ApiError, toApiError, unwrap } from './errors.ts';
+import type { RestOptions } from './options.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
 import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
@@ -24,9 +28,12 @@ const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
 const NO_FILE =
   'no file specified: send the task as multipart form data in the field "file", for example curl -F file=@task.py';
 
-/** Whether a request says by itself that it is larger than any that this node takes. */
-export const saysTooLarge = (headers: IncomingHttpHeaders, maxUploadBytes: number): boolean =>
-  Number(headers['content-length'] ?? 0) > maxUploadBytes + FORM_OVERHEAD_BYTES;
+/** The size limit that the request's Content-Length exceeds; null if it is within its limit. */
+export function exceededLimit({ url = '', headers }: IncomingMessage, options: RestOptions): number | null {
+  const length = Number(headers['content-length'] ?? 0);
+  if (/^\/files\/?(\?|$)/.test(url)) return length > options.maxFileBytes ? options.maxFileBytes : null;
+  return length > options.maxUploadBytes + FORM_OVERHEAD_BYTES ? options.maxUploadBytes : null;
+}
 
 export const tooLarge = (limit: number): ApiError =>
   new ApiError('TOO_LARGE', `the file is larger than ${limit} bytes, which is the most that this node takes`);
@@ -38,6 +45,7 @@ export async function receiveUpload(
   request: FastifyRequest,
   backend: RestBackend,
   maxUploadBytes: number,
+  onWarning: (message: string) => void,
 ): Promise<Task> {
   if (!request.isMultipart()) throw new ApiError('BAD_REQUEST', NO_FILE);
   const { own: tenant } = reachOf(request);
@@ -58,7 +66,13 @@ export async function receiveUpload(
       file = content;
       // It may fail while nobody reads it.
       content.on('error', () => {});
-      creating = backend.createTask({ fileName, tenant, content, fields: () => fields.final(content) });
+      creating = backend.createTask({
+        fileName,
+        tenant,
+        content,
+        onWarning,
+        fields: () => fields.final(content),
+      });
       const refused = creating.then(() => Promise.reject(new Refused()));
       await Promise.race([refused, pump(part.file, content, maxUploadBytes)]);
     }
@@ -122,6 +136,7 @@ class FormFields {
   #warm = 0;
   #maxRunning: number | null = null;
   #needs: Needs = {};
+  #settings: SettingsFields | null = null;
 
   take(field: string, value: unknown, truncated: boolean): void {
     if (field === 'file') throw new ApiError('BAD_REQUEST', NO_FILE);
@@ -136,6 +151,7 @@ class FormFields {
         ...this.#needs,
         ...toNeeds({ [field]: checkNumber(field, value, needsFields[field]) }),
       };
+    if (field === 'settings') this.#settings = checkSettings(String(value));
     if (field === 'secrets') this.#secrets = parseSecrets(truncated ? '' : String(value));
   }
 
@@ -149,10 +165,26 @@ class FormFields {
       entry: this.#entry,
       environment: this.#environment,
       warm: this.#warm,
+      ...(this.#settings !== null && { settings: toSettings(this.#settings) }),
       ...(Object.keys(this.#needs).length > 0 && { needs: this.#needs }),
       ...(this.#maxRunning !== null && { maxRunning: this.#maxRunning }),
     };
   }
+}
+
+function checkSettings(text: string): SettingsFields {
+  const settings: unknown = orNull(() => JSON.parse(text));
+  if (!isValid(SettingsFields, settings))
+    throw new ApiError(
+      'BAD_REQUEST',
+      `the form field "settings" is invalid: ${explain(SettingsFields, settings)}`,
+    );
+  const known = Object.keys(SettingsFields.properties);
+  if (Object.keys(settings).every((key) => known.includes(key))) return settings;
+  throw new ApiError(
+    'BAD_REQUEST',
+    `the form field "settings" has an unknown key; the keys are ${known.join(', ')}`,
+  );
 }
 
 function checkEntry(value: unknown): string {
@@ -205,7 +237,7 @@ function toFormError(error: unknown): unknown {
   if (code === 'FST_PARTS_LIMIT' || code === 'FST_FIELDS_LIMIT') {
     return new ApiError(
       'BAD_REQUEST',
-      'the form has too many fields: "file", "name", "command", "entry", "environment", "secrets", "warm", "max_running", "memory_bytes" and "cpus" are known',
+      'the form has too many fields: "file", "name", "command", "entry", "environment", "secrets", "settings", "warm", "max_running", "memory_bytes" and "cpus" are known',
     );
   }
   // Whatever else busboy says is about the form's syntax; the backend's own exceptions come by `creating`.

@@ -2,10 +2,12 @@
  * Checks requests against their TypeBox schemas, at the same door as everything that comes over the wire. Stands in for
  * fastify's Ajv, which is then never loaded (about 10 MB and 60 ms at start).
  */
+
 import type { FastifySchemaCompiler } from 'fastify';
 import type { TSchema } from 'typebox';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { ApiError } from './errors.ts';
+import { stringify } from './raw-json.ts';
 
 type Described = {
   readonly type?: string;
@@ -84,4 +86,4 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
 };
 
 /** Answers are built and typed by the schemas' own files; checking them again at run time would only cost. */
-export const serializerCompiler = () => (data: unknown) => JSON.stringify(data);
+export const serializerCompiler = () => stringify;

@@ -6,6 +6,7 @@ import { plural } from '../format.ts';
 export function whyWays({ spec, assignment, result }: Run): string | null {
   const { choice, sensitive, yields } = spec;
   if (spec.purpose !== 'run') return null;
+  if (spec.sizeGuess !== undefined) return 'its input size was guessed, so its cache need is unknown';
   if (choice === null) return 'nobody knows yet what cache it needs: it is given an equal share';
   if (!sensitive) return 'cache of its own would not help it: it shares a few ways with others like it';
   const { needed, maxSlowdown, expectedSlowdown } = choice;

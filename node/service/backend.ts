@@ -1,12 +1,13 @@
 /** The daemon as the REST room sees it: reads from the tables, writes through the master while this node is it. */
 
 import type { Duplex, Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { LearnedFrom } from '../../protocols/schema/model.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
-import type { Mode, Output, Run } from '../../protocols/schema/run.ts';
+import type { Mode, Output, ReturnValue, Run } from '../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../protocols/schema/token.ts';
@@ -202,13 +203,31 @@ export class DaemonBackend implements RestBackend {
     return this.#withMaster((master) => master.tasks.create(upload));
   }
 
+  deploy: RestBackend['deploy'] = (...request) =>
+    this.#withMaster((master) => master.functions.deploy(...request));
+
+  files: RestBackend['files'] = () => this.#deps.tables.files.all();
+  uploadFile: RestBackend['uploadFile'] = (tenant, content) =>
+    this.#withMaster((master) => master.files.upload(tenant, content));
+  deleteFile: RestBackend['deleteFile'] = (tenant, sha256) =>
+    this.#withMaster((master) => master.files.delete(tenant, sha256));
+  deleteOutputs: RestBackend['deleteOutputs'] = (runId) =>
+    this.#withMaster((master) => master.files.deleteOutputs(runId));
+
+  async openBlob(sha256: string): Promise<Answer<Readable>> {
+    const blob = (await this.#deps.keeper.ensure(sha256)) ? await this.#deps.shelf.open(sha256) : null;
+    return blob
+      ? succeed(blob.content)
+      : fail({ code: 'UNAVAILABLE', message: `no reachable node has the file ${sha256}; try again later` });
+  }
+
   tasks(): readonly Task[] {
-    return numbered(this.#deps.tables.tasks());
+    return numbered(this.#deps.tables.tasks().filter(({ staged }) => !staged));
   }
 
   task(id: string): TaskView | null {
     const task = this.#deps.tables.task(id);
-    return task ? this.#viewTask(task) : null;
+    return task && !task.staged ? this.#viewTask(task) : null;
   }
 
   functionNamed(name: QualifiedName): Answer<TaskView> {
@@ -249,7 +268,7 @@ export class DaemonBackend implements RestBackend {
     return this.#withMaster((master) => master.runs.submit(request));
   }
 
-  async awaitRun(id: string, waitMs: number, signal: AbortSignal): Promise<Answer<RunView>> {
+  async awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>> {
     const outcome = await this.#deps.watch.finished(id, signal, waitMs);
     return outcome.ok ? succeed(await this.#view(outcome.value)) : outcome;
   }
@@ -415,7 +434,15 @@ export class DaemonBackend implements RestBackend {
       run,
       (cache) => this.#deps.master()?.planner.expected(run.spec, cache)?.believed,
     );
-    return { run, functionName, stdout, stderr, receipt };
+    const sizeFrom = this.#deps.tables.task(run.spec.taskId)?.settings?.sizeFrom;
+    const value = result.value && (await this.#readValue(result.value));
+    return { run, functionName, stdout, stderr, receipt, value, sizeFrom };
+  }
+
+  async #readValue(value: ReturnValue): Promise<string | null> {
+    if ('json' in value) return value.json;
+    const blob = await this.openBlob(value.sha256);
+    return blob.ok ? text(blob.value) : null;
   }
 
   #functionOf(run: Run): string | null {

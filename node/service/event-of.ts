@@ -58,10 +58,12 @@ function tell(
       return tellRun(command, run, names);
     }
     case 'task-create': {
-      const { id, name, size } = command.task;
+      const { id, name, size, staged } = command.task;
+      if (staged) return null;
       return { type: 'task-uploaded', taskId: id, functionName: name, ...ownerOf(command.task), size };
     }
     case 'task-delete':
+      if (former?.staged) return null;
       return {
         type: 'task-deleted',
         taskId: command.taskId,

@@ -21,6 +21,7 @@ import {
   type Value,
   whole,
 } from '../../protocols/schema/fields.ts';
+import { StoredFile } from '../../protocols/schema/files.ts';
 import { Member } from '../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../protocols/schema/model.ts';
 import { Run, RunTime } from '../../protocols/schema/run.ts';
@@ -31,6 +32,7 @@ import { Tenant, TenantAccount } from '../../protocols/schema/tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../protocols/schema/token.ts';
 import { WebhookState } from '../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
+import { recordBytes } from './record-size.ts';
 
 const FORMAT = 1;
 /** Of a chunk, about: a few milliseconds of work. */
@@ -65,6 +67,7 @@ export const Row = Type.Union([
     inputSize: InputSize,
     times: listOf(RunTime, 1_024),
     change: nullable(Change),
+    guessed: Type.Optional(Type.Literal(true)),
   }),
   row('models', {
     current: whole(),
@@ -81,6 +84,7 @@ export const Row = Type.Union([
   row('tenant', { tenant: Tenant }),
   row('tenant-account', { account: TenantAccount }),
   row('audit', { entry: AuditEntry }),
+  row('file', { file: StoredFile }),
   row('schedule', { state: ScheduleState }),
   row('webhook', { state: WebhookState }),
   row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
@@ -126,9 +130,7 @@ function encodeChunk(rows: readonly Row[]): Uint8Array {
 /** What can make a row large. */
 function weightOf(each: Row): number {
   if (each.type !== 'run') return 0;
-  const { spec, result } = each.run;
-  const outputs = result === null ? [] : [result.stdout, result.stderr];
-  const kept = outputs.reduce((sum, output) => sum + (output.kind === 'inline' ? output.data.length : 0), 0);
+  const { spec } = each.run;
   const secrets = spec.secrets.reduce((sum, { sealed }) => sum + (sealed?.box.length ?? 0), 0);
-  return kept + secrets + (spec.parameters?.length ?? 0);
+  return recordBytes(each.run) + secrets + (spec.parameters?.length ?? 0);
 }

@@ -24,7 +24,7 @@ export class RunTimeTable {
     const time = timeOf(run);
     if (time === null) return false;
     const { taskId, command, inputSize } = run.spec;
-    const key = keyOf(run.spec);
+    const key = keyOfRun(run);
     const sizes = this.#byTask.get(taskId) ?? new Map<string, RunTimes>();
     const known = sizes.get(key);
     const times = [...(known?.times ?? []), time].slice(-KEPT_TIMES);
@@ -32,7 +32,15 @@ export class RunTimeTable {
     if (known) sizes.delete(key);
     else this.#count += 1;
     const pages = pagesOf(run.result) ?? known?.pages;
-    sizes.set(key, { taskId, command, inputSize, times, change, ...(pages !== undefined && { pages }) });
+    sizes.set(key, {
+      taskId,
+      command,
+      inputSize,
+      times,
+      change,
+      ...(run.spec.sizeGuess && { guessed: true }),
+      ...(pages !== undefined && { pages }),
+    });
     this.#byTask.delete(taskId);
     this.#byTask.set(taskId, sizes);
     if (sizes.size > KEPT_SIZES) this.#dropFirst(taskId, sizes);
@@ -69,9 +77,9 @@ export class RunTimeTable {
   /** Of a run from an image, which was recorded before. */
   recall(run: Run): void {
     const sizes = this.#byTask.get(run.spec.taskId);
-    const series = sizes?.get(keyOf(run.spec));
+    const series = sizes?.get(keyOfRun(run));
     const pages = timeOf(run) && pagesOf(run.result);
-    if (series && pages != null) sizes?.set(keyOf(run.spec), { ...series, pages });
+    if (series && pages != null) sizes?.set(keyOfRun(run), { ...series, pages });
   }
 
   clear(): void {
@@ -108,8 +116,14 @@ export function pagesOf(result: Pick<RunResult, 'usage'> | null): number | undef
   return minorFaults === 0 || isHuge ? undefined : minorFaults;
 }
 
-const keyOf = ({ inputSize, command }: Pick<RunTimes, 'inputSize' | 'command'>): string =>
-  `${inputSize} ${command}`;
+const keyOf = ({
+  inputSize,
+  command,
+  guessed,
+}: Pick<RunTimes, 'inputSize' | 'command' | 'guessed'>): string =>
+  `${guessed ? '~' : ''}${inputSize} ${command}`;
+
+const keyOfRun = ({ spec }: Run): string => keyOf(spec.sizeGuess ? { ...spec, guessed: true } : spec);
 
 function timeOf({ spec, state, assignment, result, finishedAtMs }: Run): RunTime | null {
   if (state !== 'succeeded' || spec.purpose !== 'run' || spec.measure || !assignment || !result?.llc)

@@ -20,10 +20,12 @@ import { ActiveRuns } from './active-runs.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { decodeCommand } from './commands.ts';
+import { FileTable } from './files.ts';
 import { decodeRows, encodeRows, IDS_A_ROW, type Row } from './image.ts';
 import { dropInputs } from './inputs.ts';
 import { ModelTable } from './models.ts';
 import { endWith, enterRace, heldBy, noteEnd, overtake } from './races.ts';
+import { recordBytes } from './record-size.ts';
 import {
   assignRun,
   cancelRun,
@@ -36,7 +38,7 @@ import {
 } from './run-lifecycle.ts';
 import { RunTimeTable } from './run-times.ts';
 import { ScheduleTable } from './schedules.ts';
-import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
+import { type FunctionKey, keyOfFunction, numbered, parseVersion, withEnvironment } from './task-versions.ts';
 import { TenantTable } from './tenants.ts';
 import { TokenTable } from './tokens.ts';
 import type { ApplyResult, RunTimes } from './types.ts';
@@ -60,15 +62,6 @@ const EXISTS: ApplyResult = { ok: false, code: 'EXISTS' };
 const FULL: ApplyResult = { ok: false, code: 'FULL' };
 const IN_USE: ApplyResult = { ok: false, code: 'IN_USE' };
 
-/** What of a record can be large: outputs that aren't files. */
-function recordBytes({ result }: Run): number {
-  if (result === null) return 0;
-  return [result.stdout, result.stderr].reduce(
-    (sum, output) => sum + (output.kind === 'inline' ? output.data.length : 0),
-    0,
-  );
-}
-
 /** For `JSON.stringify`: the order in which keys came into an object says nothing of what it is. */
 const inOrder = (_key: string, value: unknown): unknown =>
   typeof value !== 'object' || value === null || Array.isArray(value)
@@ -82,7 +75,7 @@ export interface Applied {
   /** Whether it said of a member only what was known: that it is one, or is (not) drained. */
   readonly wasKnown: boolean;
   /** The member or task that it took away. */
-  readonly former: Pick<Task, 'name' | 'tenant'> | null;
+  readonly former: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
 }
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
 
@@ -109,6 +102,7 @@ export class Tables implements StateMachine<ApplyResult> {
   readonly #clusterKeys = new ClusterKeyTable();
   readonly #schedules = new ScheduleTable();
   readonly #webhooks = new WebhookTable();
+  readonly #files = new FileTable();
   readonly #versions = { ...NO_CHANGES };
   readonly #listeners = new Set<AppliedListener>();
   readonly #replaced = new Set<(index: number) => void>();
@@ -159,6 +153,7 @@ export class Tables implements StateMachine<ApplyResult> {
     this.#clusterKeys.clear();
     this.#schedules.clear();
     this.#webhooks.clear();
+    this.#files.clear();
     Object.assign(this.#versions, NO_CHANGES);
     this.#finishedBytes = 0;
     this.#featureLevel = BASE_LEVEL;
@@ -188,6 +183,7 @@ export class Tables implements StateMachine<ApplyResult> {
       ...this.#audit.rows(),
       ...this.#schedules.rows(),
       ...this.#webhooks.rows(),
+      ...this.#files.rows(),
     ]);
   }
 
@@ -248,7 +244,9 @@ export class Tables implements StateMachine<ApplyResult> {
   }
   /** All tasks of the tenant with this function name, the oldest first. */
   versionsOf(name: string, tenant = DEFAULT_TENANT): ReturnType<typeof numbered> {
-    return numbered(this.tasks().filter((task) => task.name === name && tenantOf(task) === tenant));
+    return numbered(
+      this.tasks().filter((task) => task.name === name && tenantOf(task) === tenant && !task.staged),
+    );
   }
   /** How many runs of a function there may be at a time; null: as many as there is room for. */
   maxRunning(key: FunctionKey): number | null {
@@ -284,8 +282,11 @@ export class Tables implements StateMachine<ApplyResult> {
     return this.#active.lent;
   }
   /** What runs of a task took, by command and input size; the one with the latest run last. */
-  runTimes(taskId: string): readonly RunTimes[] {
-    return this.#runTimes.of(taskId);
+  runTimes(taskId: string, { withGuessed = false } = {}): readonly RunTimes[] {
+    return this.#runTimes.of(taskId).filter(({ guessed }) => withGuessed || !guessed);
+  }
+  get files(): Pick<FileTable, 'get' | 'all'> {
+    return this.#files;
   }
   get models(): Omit<ModelTable, 'put' | 'drop' | 'select' | 'clear'> {
     return this.#models;
@@ -320,7 +321,11 @@ export class Tables implements StateMachine<ApplyResult> {
   /** Whether nobody has done anything here yet: the only member, and the token that it was founded with, are no work. */
   get isEmpty(): boolean {
     const isUnused = this.#tasks.size === 0 && this.#runs.size === 0 && this.#tokens.hasOnlyFounding;
-    return isUnused && this.#members.size <= 1 && this.#schedules.isEmpty && this.#webhooks.isEmpty;
+    return (
+      isUnused &&
+      this.#members.size <= 1 &&
+      [this.#schedules, this.#webhooks, this.#files].every((table) => table.isEmpty)
+    );
   }
 
   /** SHA-256 of all tables: equal on two nodes exactly when the tables are. Walks everything; for inspection. */
@@ -332,7 +337,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const members = [this.members(), [...this.#drained]];
     const tables: unknown[] = [members, this.tasks(), profiles, runs, learned, doors, this.#versions];
     // Nodes that don't know these yet have the same while there are none.
-    for (const table of [this.#tenants, this.#schedules, this.#webhooks])
+    for (const table of [this.#tenants, this.#schedules, this.#webhooks, this.#files])
       if (!table.isEmpty) tables.push(table);
     tables.push(...this.#levelRows());
     return createHash('sha256').update(JSON.stringify(tables, inOrder)).digest('hex');
@@ -388,6 +393,9 @@ export class Tables implements StateMachine<ApplyResult> {
       case 'tenant':
       case 'tenant-account':
         this.#tenants.restore(row);
+        break;
+      case 'file':
+        this.#files.put(row.file);
         break;
       case 'schedule':
         this.#schedules.restore(row);
@@ -467,6 +475,18 @@ export class Tables implements StateMachine<ApplyResult> {
         return this.#sealTask(command);
       case 'task-limit':
         return this.#limitFunction(command);
+      case 'task-environment':
+        return this.#addEnvironment(command);
+      case 'file-put':
+        this.#files.put(command.file);
+        return this.#changed('tasks');
+      case 'file-delete':
+        return this.#files.delete(command) ? this.#changed('tasks') : NOT_FOUND;
+      case 'files-expire':
+        this.#files.deleteWhere(({ uploadedAtMs }) => uploadedAtMs < command.uploadedBeforeMs);
+        return this.#changed('tasks');
+      case 'run-files-delete':
+        return this.#deleteOutputs(command.runId);
       case 'profile-put':
         return this.#putProfile(command.profile);
       case 'run-create':
@@ -584,6 +604,7 @@ export class Tables implements StateMachine<ApplyResult> {
     if (hasParts || this.tasks().some(isOfIt) || this.activeRuns().some(({ spec }) => isOfIt(spec)))
       return IN_USE;
     this.#tenants.delete(name);
+    this.#files.deleteWhere(isOfIt);
     return this.#changed('members');
   }
 
@@ -600,7 +621,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const task = this.#tasks.get(id);
     if (!task) return NOT_FOUND;
     if (this.activeRuns().some(({ spec }) => spec.taskId === id)) return IN_USE;
-    if (keepsVersions) {
+    if (keepsVersions && !task.staged) {
       const versions = this.versionsOf(task.name, tenantOf(task));
       const next = versions[versions.findIndex((each) => each.id === id) + 1];
       if (next !== undefined) this.#replaceTask(next);
@@ -633,6 +654,26 @@ export class Tables implements StateMachine<ApplyResult> {
       this.#replaceTask({ ...rest, ...(maxRunning !== null && { maxRunning }) });
     }
     return this.#changed('tasks');
+  }
+
+  #addEnvironment({ taskId, environment }: Extract<Command, { type: 'task-environment' }>): ApplyResult {
+    const task = this.#tasks.get(taskId);
+    if (!task) return NOT_FOUND;
+    const next = withEnvironment(task, environment);
+    if (next === null) return STALE;
+    this.#replaceTask(next);
+    return this.#changed('tasks');
+  }
+
+  /** A speculative attempt that won has the same files in its own record. */
+  #deleteOutputs(runId: string): ApplyResult {
+    const run = this.#runs.get(runId);
+    if (run?.result?.files === undefined) return NOT_FOUND;
+    const next: Run = { ...run, result: { ...run.result, files: [] }, filesDeleted: true };
+    this.#runs.set(runId, next);
+    this.#finishedBytes += recordBytes(next) - recordBytes(run);
+    if (run.rival !== undefined) this.#deleteOutputs(run.rival.runId);
+    return this.#changed('runs');
   }
 
   #replaceTask(task: Task): void {
@@ -720,7 +761,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const next = tellCancelled(run, command);
     if (next === null) return STALE;
     this.#runs.set(command.runId, next);
-    this.#finishedBytes += recordBytes(next);
+    this.#finishedBytes += recordBytes(next) - recordBytes(run);
     this.#dropOldest();
     return this.#changed('runs');
   }

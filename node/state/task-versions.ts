@@ -2,13 +2,15 @@
  * Several tasks may have one name: they are its versions, 1, 2, 3 … in the order of their upload. A task's row says its
  * number only where that can't be counted, because one before it was deleted. Pure.
  */
+import { type BuiltEnvironment, MAX_PLATFORMS } from '../../protocols/schema/function.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 
 /** A function: all tasks of one name. Names are of a tenant, and no tenant's has a line break. */
 export type FunctionKey = `${string}\n${string}`;
-export const keyOfFunction = (task: Pick<Task, 'name' | 'tenant'>): FunctionKey =>
-  `${tenantOf(task)}\n${task.name}`;
+/** A staged task has a key that no lookup by tenant and name produces. */
+export const keyOfFunction = (task: Pick<Task, 'name' | 'tenant' | 'staged'>): FunctionKey =>
+  `${task.staged ? 'staged ' : ''}${tenantOf(task)}\n${task.name}`;
 export const nameOfFunction = (key: FunctionKey): string => key.slice(key.indexOf('\n') + 1);
 
 /** @param tasks in the order of their creation. @returns the same, each with its number */
@@ -26,4 +28,14 @@ export function numbered(tasks: readonly Task[]): readonly (Task & { readonly ve
 export function parseVersion(text: string): { readonly name: string; readonly version: number } | null {
   const [, name, version] = /^(.+)@([1-9]\d{0,8})$/s.exec(text) ?? [];
   return name === undefined ? null : { name, version: Number(version) };
+}
+
+/** The task with an environment for one more platform; null if it has no dependencies or already has that platform. */
+export function withEnvironment(task: Task, environment: BuiltEnvironment): Task | null {
+  const { deployment } = task;
+  const dependencies = deployment?.dependencies;
+  if (!dependencies || dependencies.environments.some(({ platform }) => platform === environment.platform))
+    return null;
+  const environments = [...dependencies.environments, environment].slice(-MAX_PLATFORMS);
+  return { ...task, deployment: { ...deployment, dependencies: { ...dependencies, environments } } };
 }

@@ -10,6 +10,8 @@ export interface RunTimes {
   readonly taskId: string;
   readonly command: string;
   readonly inputSize: number;
+  /** The size was guessed, so these times say nothing about how the task depends on its size. */
+  readonly guessed?: true;
   /** In the order in which they were recorded. */
   readonly times: readonly RunTime[];
   /** Since when the task takes another time here; null: it behaves as it always did. */

@@ -3,9 +3,11 @@
  * on a majority soon lies on all of them, and a new voter catches up. Takes away what nothing refers to: files
  * of uploads that failed half-way, outputs of runs and weights of models that are no longer kept.
  */
+
 import type { Configuration, NodeId } from '../consensus/types.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Cancel, Clock, Logger } from '../ports.ts';
+import { referencedBlobs } from '../state/blobs.ts';
 import type { Tables } from '../state/tables.ts';
 import type { BlobStore } from './blob-store.ts';
 
@@ -70,14 +72,14 @@ export class BlobKeeper {
 
   /** The SHA-256 of every file that the tables refer to. */
   named(): Set<string> {
-    return new Set([...this.#wanted()].map(({ sha256 }) => sha256));
+    return new Set([...referencedBlobs(this.#deps.tables)].map(({ sha256 }) => sha256));
   }
 
   async sweep(): Promise<void> {
     if (this.#sweeping || !this.#deps.configuration().voters.includes(this.#deps.self)) return;
     this.#sweeping = true;
     try {
-      for (const { sha256, size } of this.#wanted()) {
+      for (const { sha256, size } of referencedBlobs(this.#deps.tables)) {
         if (this.#stops.length === 0) return;
         // Not read: after a start that would be all that the cluster keeps, on the disk that the log needs.
         if (!(await this.#deps.shelf.looksWhole(sha256, size))) await this.ensure(sha256);
@@ -109,19 +111,9 @@ export class BlobKeeper {
     }
   }
 
-  *#wanted(): Generator<{ readonly sha256: string; readonly size: number }> {
-    yield* this.#deps.tables.tasks();
-    yield* this.#deps.tables.models.versions;
-    for (const { result } of this.#deps.tables.runs()) {
-      for (const output of result ? [result.stdout, result.stderr] : []) {
-        if (output.kind === 'blob') yield output;
-      }
-    }
-  }
-
   async #fetch(sha256: string): Promise<boolean> {
     if (await this.#deps.shelf.has(sha256)) return true;
-    const named = [...this.#wanted()].find((blob) => blob.sha256 === sha256);
+    const named = [...referencedBlobs(this.#deps.tables)].find((blob) => blob.sha256 === sha256);
     const maxBytes = named?.size ?? this.#maxBytes;
     const peers = this.#deps.mesh.peers().filter((peer) => peer.connected);
     const connected = new Set(peers.map(({ id }) => id));

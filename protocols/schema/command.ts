@@ -11,12 +11,15 @@ import {
   nullable,
   oneOf,
   RunId,
+  Sha256,
   sentence,
   TaskId,
   Term,
   type Value,
   whole,
 } from './fields.ts';
+import { StoredFile } from './files.ts';
+import { BuiltEnvironment } from './function.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
 import { Assignment, ReportedState, RunResult, RunSpec } from './run.ts';
@@ -86,6 +89,12 @@ export const Command = Type.Union([
   command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
   /** Of all versions of its function; null: none. */
   command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
+  /** The dependencies of a task, installed for one more platform. This and the next four need the feature `functions`. */
+  command('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
+  command('file-put', { file: StoredFile }),
+  command('file-delete', { tenant: TenantName, sha256: Sha256 }),
+  command('files-expire', { uploadedBeforeMs: moment() }),
+  command('run-files-delete', { runId: RunId }),
   command('profile-put', { profile: Profile }),
   /** `STALE` for the rival of a run that has one, or no place any more. */
   command('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),

@@ -36,3 +36,5 @@ export const OutputPaths = listOf(RunPath, 64, {
 /** An upload that runs of this tenant may use as an input. */
 export const StoredFile = Type.Object({ tenant: TenantName, ...BlobRef.properties, uploadedAtMs: moment() });
 export type StoredFile = Value<typeof StoredFile>;
+
+export const UPLOAD_RETENTION_MS = 86_400_000;

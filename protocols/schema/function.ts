@@ -12,7 +12,7 @@ import {
   type Value,
   whole,
 } from './fields.ts';
-import { BlobRef, OutputPaths } from './files.ts';
+import { BlobRef, OutputPaths, RunPath } from './files.ts';
 import { PLAIN_PATH, PLAIN_TEXT } from './text.ts';
 
 /** The largest return value of a handler, as JSON. */
@@ -96,6 +96,11 @@ export const FunctionSettings = Type.Object({
   ),
   sizeFrom: Type.Optional(
     name(255, { description: 'Source of the input size: an event field, or input.NAME for an input file.' }),
+  ),
+  inputs: Type.Optional(
+    listOf(RunPath, 64, {
+      description: 'Input names that callers may use. Default: any, or none if the function has secrets.',
+    }),
   ),
   outputs: Type.Optional(OutputPaths),
   timeLimitMs: Type.Optional(whole({ minimum: 1, maximum: MAX_TIME_LIMIT_MS })),

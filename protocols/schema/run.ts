@@ -319,7 +319,7 @@ export const RunSpec = Type.Object({
   droppedParameters: nullable(Type.Object({ bytes: whole(), sha256: Sha256 })),
   /** Beside the task's, which give way to those of the same name. */
   secrets: SealedSecrets,
-  purpose: oneOf(['run', 'benchmark']),
+  purpose: oneOf(['run', 'benchmark', 'build']),
   mode: Mode,
   /** Ways wanted; clamped to the largest domain at placement. */
   ways: Ways,
@@ -413,12 +413,18 @@ export const Run = Type.Object({
   deaths: Type.Optional(listOf(NodeId, MAX_ATTEMPTS)),
   /** Absent: there was none. */
   rival: Type.Optional(Rival),
+  /** Its output files were deleted on request. */
+  filesDeleted: Type.Optional(Type.Literal(true)),
   startedAtMs: nullable(moment()),
   finishedAtMs: nullable(moment()),
   result: nullable(RunResult),
   error: nullable(sentence({ description: 'What went wrong and what to do.' })),
 });
 export type Run = Value<typeof Run>;
+
+/** The products of a build belong to the function that uses them, so its run does not retain them. */
+export const outputFiles = ({ spec, result }: Run): readonly RunFile[] =>
+  spec.build === undefined ? (result?.files ?? []) : [];
 
 /** The time of one run that succeeded, as evidence of how its task behaves. */
 export const RunTime = Type.Object({

@@ -11,6 +11,7 @@ import {
   oneOf,
   RunId,
   sentence,
+  TimeLimitMs,
   type Value,
 } from './fields.ts';
 import { TenantName } from './tenant.ts';
@@ -50,6 +51,8 @@ export const Schedule = Type.Object({
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
   /** Null: the default. */
   maxSlowdown: nullable(MaxSlowdown),
+  /** Absent: the time limit of the function. */
+  timeLimitMs: Type.Optional(TimeLimitMs),
   missed: Missed,
   overlap: Overlap,
   createdAtMs: moment(),

@@ -68,3 +68,11 @@ export function idempotencyKey(request: FastifyRequest): string | null {
   if (typeof key === 'string' && /^[\x20-\x7e]{1,255}$/.test(key)) return key;
   throw new ApiError('BAD_REQUEST', 'Idempotency-Key must be 1 to 255 printable ASCII characters');
 }
+
+/** How long it waits that would rather hear soon than of the end (RFC 7240), ms; null: until the end. */
+export function patienceOf({ headers }: FastifyRequest): number | null {
+  const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
+  if (!preferences.includes('respond-async')) return null;
+  const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));
+  return wait === undefined ? 0 : 1000 * Number(wait.slice('wait='.length));
+}

@@ -1,12 +1,13 @@
 /** The requests that run something: run, benchmark, submit. */
+
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
+import { elementSources, memberSource } from '../../json-source.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../master/requests.ts';
 import { ApiError, failureToError, unwrap } from '../errors.ts';
-import { elementSources, memberSource } from '../json-source.ts';
 import { traceOf } from '../request-trace.ts';
 import {
   Accepted,
@@ -24,40 +25,40 @@ import {
   type SubmitBodyJson,
   SubmitQuery,
 } from '../schemas/execution.ts';
-import { masterErrors, toNeeds } from '../schemas/fields.ts';
+import { masterErrors, toMs, toNeeds } from '../schemas/fields.ts';
+import { toFiles } from '../schemas/files.ts';
 import { presentResult, presentRunDetail, RunDetail } from '../schemas/runs.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { type Reach, reachOf } from '../tenancy.ts';
-import { type App, clientSignal, idempotencyKey, type RouteContext } from './context.ts';
+import { type App, clientSignal, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
 
 /** What the schema can't say: bytes instead of characters, digits as a number. */
 function toRequest(
   body: Omit<RunBodyJson, 'max_slowdown' | 'secrets'>,
   request: FastifyRequest,
 ): ExecuteRequest {
-  if (Buffer.byteLength(body.command) > MAX_COMMAND_BYTES) {
+  if (Buffer.byteLength(body.command ?? '') > MAX_COMMAND_BYTES) {
     throw new ApiError('BAD_REQUEST', `"command" must be at most ${MAX_COMMAND_BYTES} bytes`);
   }
-  const inputSize = Number(body.input_size);
-  if (!Number.isSafeInteger(inputSize)) {
+  const inputSize = body.input_size === undefined ? null : Number(body.input_size);
+  if (inputSize !== null && !Number.isSafeInteger(inputSize)) {
     const expected = `a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`;
     throw new ApiError('BAD_REQUEST', `"input_size" must be ${expected}`);
   }
   const limit = body.time_limit_seconds;
   return {
     taskId: body.task_id,
-    command: body.command,
+    command: body.command ?? null,
     inputSize,
+    ...(body.parameters !== undefined && { parameters: memberSource(request.bodyText ?? '', 'parameters') }),
+    ...toFiles(body),
     timeLimitMs: toMs(limit),
     idempotencyKey: idempotencyKey(request),
     within: reachOf(request).within,
     ...traceOf(request),
   };
 }
-
-const toMs = (seconds: number | undefined): number | null =>
-  seconds === undefined ? null : Math.ceil(seconds * 1000);
 
 /** @param text the JSON that `body` was read from */
 const toSubmission = (
@@ -77,6 +78,7 @@ const toSubmission = (
   ...(body.start_by !== undefined && { startByMs: toMoment('start_by', body.start_by, nowMs) }),
   ...(body.finish_by !== undefined && { finishByMs: toMoment('finish_by', body.finish_by, nowMs) }),
   ...toAfter(body),
+  ...toFiles({ ...body, inputs: [...(body.inputs ?? []), ...parentInputs(body)] }),
   ...toRetry(body),
   ...(body.requires !== undefined && { requires: body.requires }),
   ...(body.prefers !== undefined && { prefers: body.prefers }),
@@ -89,6 +91,21 @@ function toAfter({ after = [], after_any_end: anyEnd }: SubmitBodyJson): Pick<Su
   const [runId, ...others] = new Set([after].flat());
   if (runId === undefined) return {};
   return { after: { runId, succeeded: anyEnd !== true, ...(others.length > 0 && { others }) } };
+}
+
+function parentInputs({ after, after_outputs: wanted }: SubmitBodyJson): { name: string; run_id: string }[] {
+  if (wanted !== true) return [];
+  if (after === undefined)
+    throw new ApiError('BAD_REQUEST', '"after_outputs" needs "after": name the parent runs');
+  return [after].flat().map((id, index) => ({ name: `after/${index}`, run_id: id }));
+}
+
+/** Without an event or input files, a request needs every key of the original API. */
+async function requireOriginalKeys({ body }: FastifyRequest): Promise<void> {
+  const given = body ?? {};
+  if (typeof given !== 'object' || Array.isArray(given) || 'parameters' in given || 'inputs' in given) return;
+  const missing = ['command', 'task_id', 'input_size'].filter((key) => !Object.hasOwn(given, key));
+  if (missing.length > 0) throw new ApiError('BAD_REQUEST', `missing in the body: ${missing.join(', ')}`);
 }
 
 function toRetry(body: SubmitBodyJson): Pick<SubmitRequest, 'retry'> {
@@ -108,14 +125,6 @@ function toMoment(field: string, deadline: DeadlineJson, nowMs: number): number 
   if (atMs <= nowMs)
     throw new ApiError('BAD_REQUEST', `"${field}" is over already: leave it out, or say a later time`);
   return atMs;
-}
-
-/** How long it waits that would rather hear soon than of the end (RFC 7240), ms; null: until the end. */
-function patienceOf({ headers }: FastifyRequest): number | null {
-  const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
-  if (!preferences.includes('respond-async')) return null;
-  const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));
-  return wait === undefined ? 0 : 1000 * Number(wait.slice('wait='.length));
 }
 
 function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
@@ -138,6 +147,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
     method: 'POST',
     url: '/controller/task/run',
     config,
+    preValidation: requireOriginalKeys,
     schema: {
       operationId: 'runTask',
       tags: ['execution'],
@@ -170,6 +180,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
     method: 'POST',
     url: '/controller/task/benchmark',
     config,
+    preValidation: requireOriginalKeys,
     schema: {
       operationId: 'benchmarkTask',
       tags: ['execution'],

@@ -16,7 +16,8 @@ import {
 import { reachOf, sees } from '../tenancy.ts';
 import { type App, clientSignal, type RouteContext } from './context.ts';
 
-const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
+export const unknownRun = (id: string) =>
+  new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
 
 export function runRoutes(app: App, { backend }: RouteContext): void {
   function checkSeen(request: FastifyRequest, id: string): void {

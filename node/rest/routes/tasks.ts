@@ -49,9 +49,13 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       },
       // The schema is for the document; the form is checked as it streams.
       validatorCompiler: () => () => true,
-      handler: async (request) => ({
-        task_id: (await receiveUpload(request, backend, options.maxUploadBytes)).id,
-      }),
+      handler: async (request) => {
+        const warnings: string[] = [];
+        const task = await receiveUpload(request, backend, options.maxUploadBytes, (each) =>
+          warnings.push(each),
+        );
+        return { task_id: task.id, ...(warnings.length > 0 && { warnings }) };
+      },
     });
   });
 

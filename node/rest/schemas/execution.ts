@@ -1,4 +1,5 @@
 /** The requests that run something, and their answers. */
+
 import Type, { type Static } from 'typebox';
 import {
   Command,
@@ -19,6 +20,7 @@ import {
   TimeLimitField,
   Timestamp,
 } from './fields.ts';
+import { FileFields } from './files.ts';
 import { Result, resultExample } from './runs.ts';
 import { SecretsField } from './secrets.ts';
 
@@ -30,9 +32,16 @@ const RaceField = Type.Boolean({
 });
 
 const executed = {
-  command: Command,
+  command: Type.Optional(Command),
   task_id: TaskId,
-  input_size: InputSizeField,
+  input_size: Type.Optional(InputSizeField),
+  parameters: Type.Optional(
+    Type.Unknown({
+      description:
+        'The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given.',
+    }),
+  ),
+  ...FileFields.properties,
   time_limit_seconds: Type.Optional(TimeLimitField),
 };
 
@@ -130,7 +139,7 @@ export const SubmitBody = Type.Object(
     parameters: Type.Optional(
       Type.Unknown({
         description:
-          'Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. Its `input_size`, or else its size in bytes, is the input size.',
+          'Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.',
       }),
     ),
     max_slowdown: Type.Optional(MaxSlowdownField),
@@ -157,6 +166,13 @@ export const SubmitBody = Type.Object(
         'x-expected': 'true or false',
       }),
     ),
+    after_outputs: Type.Optional(
+      Type.Boolean({
+        description: 'Stage the output files of the `after` runs in after/0, after/1 and so on.',
+        'x-expected': 'true or false',
+      }),
+    ),
+    ...FileFields.properties,
     retries: Type.Optional(
       Type.Integer({
         minimum: 0,

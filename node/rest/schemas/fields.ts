@@ -20,10 +20,13 @@ export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0
 export const TimeLimitField = Type.Number({
   exclusiveMinimum: 0,
   maximum: 86_400,
-  description: "Seconds after which the program is killed; the node's default when absent.",
+  description: "Seconds after which the program is killed; default: the function's limit, else the node's.",
   'x-expected': 'a number of seconds above 0 and at most 86400',
   examples: [60],
 });
+
+export const toMs = (seconds: number | undefined): number | null =>
+  seconds === undefined ? null : Math.ceil(seconds * 1000);
 
 const { memoryBytes, cpus } = Needs.properties;
 /** What runs need of their node beside ways. */

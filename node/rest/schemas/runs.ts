@@ -1,4 +1,5 @@
 /** Runs as JSON. */
+
 import Type, { type Static } from 'typebox';
 import { nullable, RunId, TaskId } from '../../../protocols/schema/fields.ts';
 import {
@@ -22,6 +23,7 @@ import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
 import { NeedsShown, named, presentNeeds, Timestamp } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
+import { Products, presentProducts } from './products.ts';
 import { namesOf, SecretNames } from './secrets.ts';
 
 const choice = jsonOf(nullable(RunChoice));
@@ -87,6 +89,7 @@ export const Result = named('Result', {
   stderr_truncated: Type.Boolean(),
   stdout_base64: Bytes('stdout'),
   stderr_base64: Bytes('stderr'),
+  ...Products.properties,
 });
 export type ResultJson = Static<typeof Result>;
 
@@ -447,7 +450,8 @@ function presentRace(run: Run): RunDetailJson['race'] {
 }
 
 /** A run that ended without a result (cancelled in the queue, lost) has no pid, no exit status and no time. */
-export function presentResult({ run, stdout, stderr }: RunView): ResultJson {
+export function presentResult(view: RunView): ResultJson {
+  const { run, stdout, stderr } = view;
   const { spec, assignment, result } = run;
   const ns = result?.executionTimeNs ?? 0;
   const ways = assignment?.ways ?? spec.ways;
@@ -489,6 +493,7 @@ export function presentResult({ run, stdout, stderr }: RunView): ResultJson {
     stderr_truncated: cut.stderr,
     stdout_base64: bytesUnlessText(told.stdout, cut.stdout),
     stderr_base64: bytesUnlessText(told.stderr, cut.stderr),
+    ...presentProducts(view),
   };
 }
 

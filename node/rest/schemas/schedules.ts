@@ -4,15 +4,15 @@ import { nullable } from '../../../protocols/schema/fields.ts';
 import { RunState } from '../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { memberSource } from '../../json-source.ts';
 import type { ScheduleRequest } from '../../master/requests.ts';
 import type { ScheduleView } from '../../master/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { memberSource } from '../json-source.ts';
 import { SubmitBody } from './execution.ts';
 import { named, Timestamp } from './fields.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
-const { function_name, parameters, max_slowdown } = SubmitBody.properties;
+const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
 
 /** What is meant where nobody says. */
 const DEFAULTS = { timezone: 'UTC', missed: 'once', overlap: 'allow' } as const;
@@ -33,6 +33,7 @@ export const ScheduleBody = Type.Object(
     timezone: Type.Optional({ ...timezone, default: DEFAULTS.timezone }),
     parameters,
     max_slowdown,
+    time_limit_seconds,
     missed: Type.Optional({ ...missed, default: DEFAULTS.missed }),
     overlap: Type.Optional({ ...overlap, default: DEFAULTS.overlap }),
   },
@@ -50,10 +51,11 @@ export const PauseBody = Type.Object(
   { title: 'SchedulePause', examples: [{ paused: true }] },
 );
 
-const { id: _, parameters: __, tenantScoped: _scoped, ...told } = Schedule.properties;
+const { id: _, parameters: __, tenantScoped: _scoped, timeLimitMs: _limit, ...told } = Schedule.properties;
 const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
   parameters: Type.Unknown({ description: 'As they were given; null without any.' }),
+  time_limit_seconds,
   paused: Type.Boolean(),
   next_at: nullable({ ...Timestamp, description: 'When the next run is due; null while it is paused.' }),
   last_run: nullable(
@@ -98,10 +100,11 @@ export const ScheduleList = Type.Object(
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {
   const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;
-  const { id: _, tenantScoped: _scoped, parameters, ...rest } = schedule;
+  const { id: _, tenantScoped: _scoped, parameters, timeLimitMs, ...rest } = schedule;
   return {
     ...toJson({ ...rest, tenant: tenantOf(schedule) }),
     parameters: parameters === null ? null : JSON.parse(parameters),
+    ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
     paused,
     next_at: nextAtMs === null ? null : timestamp(nextAtMs),
     last_run: lastRun && { ...toJson(lastRun), state: lastRunState },
@@ -122,6 +125,7 @@ export const toScheduleRequest = (
   timezone: body.timezone ?? DEFAULTS.timezone,
   parameters: memberSource(text, 'parameters'),
   maxSlowdown: body.max_slowdown ?? null,
+  ...(body.time_limit_seconds !== undefined && { timeLimitMs: Math.ceil(body.time_limit_seconds * 1000) }),
   missed: body.missed ?? DEFAULTS.missed,
   overlap: body.overlap ?? DEFAULTS.overlap,
   ...(tenant !== DEFAULT_TENANT && { tenant }),

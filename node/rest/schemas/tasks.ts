@@ -1,6 +1,8 @@
 /** Tasks and their profiles as JSON. */
+
 import Type, { type Static } from 'typebox';
 import { amount, FunctionName, MAX_NAME_BYTES, nullable, TaskId } from '../../../protocols/schema/fields.ts';
+import { SettingsFields } from '../../../protocols/schema/function-config.ts';
 import { mean } from '../../../protocols/schema/statistics.ts';
 import { MAX_WARM, MaxRunning, Profile, Task as TaskNoun } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -8,12 +10,13 @@ import { DriftView } from '../../../protocols/schema/views.ts';
 import type { TaskView } from '../backend.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { NeedsShown, named, needsFields, presentNeeds } from './fields.ts';
+import { FunctionFields, presentFunctionFields } from './function-fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 import { namesOf, SecretNames, SecretsField } from './secrets.ts';
 import { presentVariables, VariablesField } from './variables.ts';
 
 export const TaskIdBody = Type.Object(
-  { task_id: Type.String() },
+  { task_id: Type.String(), warnings: Type.Optional(Type.Array(Type.String())) },
   {
     title: 'NewTask',
     description: 'The task is stored on a majority of the voters.',
@@ -53,6 +56,7 @@ export const UploadForm = Type.Object(
       }),
     ),
     max_running: Type.Optional(MaxRunning),
+    settings: Type.Optional(SettingsFields),
     ...needsFields,
   },
   { title: 'Upload', description: 'The file, and optional fields before or after it.' },
@@ -83,6 +87,7 @@ const Task = named('Task', {
   warm: Type.Integer({ description: 'So many processes stand ready on each node that ran it lately.' }),
   max_running: MostRunning,
   ...NeedsShown,
+  ...FunctionFields.properties,
   version: Type.Integer({
     description:
       'Its number among the uploads with this name: NAME@VERSION stands for it as a function name.',
@@ -99,8 +104,8 @@ export const presentTask = ({
   needs,
   maxRunning,
   version = 1,
-  deployment: _deployment,
-  settings: _settings,
+  deployment,
+  settings,
   staged: _staged,
   ...task
 }: TaskNoun): TaskJson => ({
@@ -112,6 +117,7 @@ export const presentTask = ({
   warm,
   max_running: maxRunning ?? null,
   ...presentNeeds(needs),
+  ...presentFunctionFields(deployment, settings),
   version,
 });
 

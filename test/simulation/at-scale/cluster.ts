@@ -125,6 +125,7 @@ export class Cluster {
     });
     this.#reconciler = new Reconciler({ ...common, dispatcher });
     this.#desk = new ReportDesk({
+      outputs: { take: async () => succeed(null) },
       ...common,
       shelf: {
         open: async () => null,

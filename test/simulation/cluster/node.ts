@@ -47,6 +47,8 @@ const MASTER_OPTIONS: MasterOptions = {
   queueLimit: 1000,
   timeLimitMs: 60_000,
   maxUploadBytes: 0,
+  maxFileBytes: 0,
+  buildTimeLimitMs: 60_000,
 };
 /** Short logs, so that images are made and brought. */
 const LOG = { imageEntries: 300, keptEntries: 60 };
@@ -97,6 +99,7 @@ export class WholeNode implements Listener {
     const mesh = {
       id,
       call: (to: string, request: ControlRequest, options = {}) => network.call(this, to, request, options),
+      fetchBlob: async () => fail({ code: 'REFUSED', message: 'blobs are not simulated' } as const),
       pushBlob: async () => fail({ code: 'REFUSED', message: 'nothing is large here' } as const),
     };
     this.consensus = new ConsensusDriver<ApplyResult>(
@@ -119,6 +122,7 @@ export class WholeNode implements Listener {
         ...common,
         random: dice,
         keys: NO_KEYS,
+        bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,
         host: new CurveFitHost(),
         ownToken: null,

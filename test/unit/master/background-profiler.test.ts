@@ -50,6 +50,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
         board,
         clock,
         domains: () => offersOf(board.fresh(60_000), [tables.lent]),
+        shelf: { open: async () => null },
         runs: {
           measure: async ({ command, inputSize }, { pinnedTo, ...plan }) => {
             count += 1;

@@ -96,6 +96,7 @@ class Bench {
         tables: this.state.tables,
         board: this.#board,
         domains: () => this.domains,
+        shelf: { open: async () => null },
         runs: { measure: async (request, plan) => this.#admit(request, plan) },
         finished: (id, signal) => this.#finished(id, signal),
         cancel: async (id) => {
@@ -129,7 +130,7 @@ class Bench {
     return this.plans.map((plan) => plan.measure?.ways ?? null);
   }
 
-  #admit({ inputSize }: ExecuteRequest, plan: MeasurePlan): Answer<Run> {
+  #admit({ inputSize }: ExecuteRequest & { inputSize: number }, plan: MeasurePlan): Answer<Run> {
     this.plans.push(plan);
     this.sizes.push(inputSize);
     const run = createRun(

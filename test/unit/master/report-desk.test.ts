@@ -28,6 +28,7 @@ function deskWith(replicate: ReportDeskDependencies['replicate'], mayMove = fals
   const proposed: string[] = [];
   const ingested: string[] = [];
   const desk = new ReportDesk({
+    outputs: { take: async () => succeed(null) },
     tables,
     propose: async (command: Command) => {
       proposed.push(command.type);
@@ -208,6 +209,7 @@ test('of an attempt only the node that carries it out may tell', async () => {
     return succeed(apply(command));
   };
   const desk = new ReportDesk({
+    outputs: { take: async () => succeed(null) },
     tables,
     propose,
     shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },

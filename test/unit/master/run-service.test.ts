@@ -23,6 +23,7 @@ function setUp() {
     { timeLimitMs: 60_000 },
     {
       tables,
+      board: { get: () => undefined },
       scheduler: {
         admit: async (spec) => {
           // As long as a majority's disks take.

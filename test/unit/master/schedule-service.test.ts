@@ -71,7 +71,7 @@ test('what could never run is refused at the door, and says what to do', async (
     [{ timezone: 'Mars/Base' }, 'BAD_REQUEST', /write one such as/],
     [{ cron: '0 0 30 2 *' }, 'UNPROCESSABLE', /never comes/],
     [{ functionName: 'none' }, 'NOT_FOUND', /upload its file/],
-    [{ functionName: 'bare' }, 'UNPROCESSABLE', /upload it again with a command/],
+    [{ functionName: 'bare' }, 'UNPROCESSABLE', /upload it again with the field command/],
     [{ parameters: '{"input_size": -1}' }, 'BAD_REQUEST', /whole number/],
     [{ parameters: JSON.stringify('x'.repeat(16 * 1024)) }, 'TOO_LARGE', /at most 16 KiB/],
   ];

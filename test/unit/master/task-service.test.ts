@@ -86,10 +86,7 @@ test('a tenant stores no more than it may, with what its parts have', async () =
     return answer.ok ? answer.value.tenant : answer.error.message;
   };
   assert.equal(await create('a.b'), 'a.b');
-  assert.match(
-    String(await create('a')),
-    /^a may store 100 bytes, has 60, and this file has 60: delete tasks/,
-  );
+  assert.match(String(await create('a')), /^a may store 100 bytes, has 60, and needs 60 more/);
   assert.match(String(await create('nobody')), /there is no tenant nobody/);
   assert.equal(await create('default'), undefined);
 });

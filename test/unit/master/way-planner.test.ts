@@ -69,6 +69,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
     { timeLimitMs: 1_000 },
     {
       tables,
+      board: { get: () => undefined },
       planner,
       vault: emptyVault,
       scheduler: {

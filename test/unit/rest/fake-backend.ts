@@ -246,6 +246,17 @@ const viewOf = (name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Tenant
 });
 
 export class FakeBackend implements RestBackend {
+  deploy: RestBackend['deploy'] = async () =>
+    succeed({ task: aTask('t1'), isNew: true, build: 'none', warnings: [] });
+  files: RestBackend['files'] = () => [];
+  uploadFile: RestBackend['uploadFile'] = async (tenant, content) => {
+    const bytes = Buffer.concat(await Array.fromAsync(content));
+    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    return succeed({ tenant, sha256, size: bytes.length, uploadedAtMs: NOW });
+  };
+  deleteFile: RestBackend['deleteFile'] = async () => succeed(undefined);
+  deleteOutputs: RestBackend['deleteOutputs'] = async () => succeed(undefined);
+  openBlob: RestBackend['openBlob'] = async () => succeed(Readable.from(['abc']));
   #authority: Authority = { kind: 'self' };
   readonly #authorityChanged = new Signal();
   authorityAsked = 0;
@@ -441,7 +452,7 @@ export class FakeBackend implements RestBackend {
 
   async benchmark(request: BenchmarkRequest): Promise<Answer<Profile>> {
     this.runRequests.push(request);
-    return this.benchmarkAnswer ?? succeed(aProfile(request.taskId, request.inputSize));
+    return this.benchmarkAnswer ?? succeed(aProfile(request.taskId, request.inputSize ?? 0));
   }
 
   async submit(request: SubmitRequest): Promise<Answer<Run>> {

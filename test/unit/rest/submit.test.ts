@@ -183,7 +183,7 @@ test('submit with wait answers 200 with the run when it ended, else 202', async 
   await using rest = await startRest();
   const waited: number[] = [];
   rest.backend.onAwait = async (id, waitMs) => {
-    waited.push(waitMs);
+    waited.push(waitMs ?? -1);
     return succeed({ run: aRun(id), stdout: Buffer.from('out'), stderr: null });
   };
   const done = await rest.call('POST', '/submit?wait=1.5', { function_name: 'f' });

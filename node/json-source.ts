@@ -6,7 +6,13 @@
 
 /** The value of the member `key` of an object, the last where there are several, as `JSON.parse` has it; null: there is none. */
 export function memberSource(object: string, key: string): string | null {
-  let found: string | null = null;
+  const span = memberSpan(object, key);
+  return span && object.slice(...span);
+}
+
+/** Where that value starts and ends. */
+export function memberSpan(object: string, key: string): [number, number] | null {
+  let found: [number, number] | null = null;
   let at = skipTo(object, 0, '{') + 1;
   for (;;) {
     const name = skipSpace(object, at);
@@ -14,7 +20,7 @@ export function memberSource(object: string, key: string): string | null {
     const nameEnd = endOfString(object, name);
     const value = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
     const end = endOfValue(object, value);
-    if (isName(object.slice(name, nameEnd), key)) found = object.slice(value, end);
+    if (isName(object.slice(name, nameEnd), key)) found = [value, end];
     at = skipSpace(object, end) + 1;
   }
 }

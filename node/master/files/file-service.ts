@@ -1,0 +1,133 @@
+/** Uploaded input files and the output files of runs: quota, replication to a quorum, expiry and deletion. */
+import type { IngestFailure, WritableShelf } from '../../../protocols/blob/index.ts';
+import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Cancel, Clock } from '../../ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import { requireFeature } from '../feature-level.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import { isTenant, unknownTenant } from '../tenant-service.ts';
+import { overQuota } from './storage-quota.ts';
+
+const EXPIRY_PERIOD_MS = 600_000;
+/** Every node holds a row for each upload in memory. */
+const MAX_UPLOADS = 50_000;
+
+export interface FileServiceOptions {
+  readonly maxFileBytes: number;
+}
+
+export interface FileServiceDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly shelf: WritableShelf;
+  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+}
+
+interface Reservation {
+  readonly tenant: string;
+  readonly files: readonly BlobRef[];
+}
+
+export class FileService {
+  readonly #options: FileServiceOptions;
+  readonly #deps: FileServiceDependencies;
+  readonly #reservations = new Set<Reservation>();
+  #stop: Cancel | null = null;
+
+  constructor(options: FileServiceOptions, dependencies: FileServiceDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(EXPIRY_PERIOD_MS, () => this.#expire());
+  }
+
+  stop(): void {
+    this.#stop?.();
+  }
+
+  /** Resolves once a quorum has the file on disk. Uploading the same content again renews it. */
+  async upload(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>> {
+    const { tables, shelf, replicate, propose, clock } = this.#deps;
+    const supported = requireFeature('functions', this.#deps);
+    if (!supported.ok) return supported;
+    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (tables.files.all().filter((file) => file.tenant === tenant).length >= MAX_UPLOADS) {
+      const message = `${tenant} has reached the limit of ${MAX_UPLOADS} uploaded files: delete some, or wait until they expire`;
+      return fail({ code: 'CONFLICT', message });
+    }
+    const { maxFileBytes } = this.#options;
+    const quotas = lineageOf(tenant).flatMap((name) => tables.tenants.get(name)?.limits.storedBytes ?? []);
+    const limit = Math.min(maxFileBytes, ...quotas);
+    const stored = await shelf.ingest(content, limit);
+    if (!stored.ok) {
+      if (stored.error.code !== 'TOO_LARGE') return refuseUpload(stored.error);
+      const source = limit < maxFileBytes ? `the storage quota of ${tenant}` : '--max-file-bytes';
+      return fail({ code: 'TOO_LARGE', message: `the file exceeds ${source} (${limit} bytes)` });
+    }
+    const { sha256, size } = stored.value;
+    const reserved = this.reserve(tenant, [{ sha256, size }]);
+    if (!reserved.ok) return reserved;
+    using _reservation = reserved.value;
+    const replicated = await replicate(sha256);
+    if (!replicated.ok) return replicated;
+    const file = { tenant, sha256, size, uploadedAtMs: clock.nowMs() };
+    const outcome = await propose({ type: 'file-put', file });
+    return outcome.ok ? succeed(file) : unavailable(outcome.error);
+  }
+
+  /** Counts files against the quota until they are committed, so that concurrent writers cannot exceed it together. */
+  reserve(tenant: string, files: readonly BlobRef[]): Answer<Disposable> {
+    const message = overQuota(this.#deps.tables, tenant, (name) => ({
+      files: [
+        ...files,
+        ...[...this.#reservations].flatMap((each) => (isWithin(each.tenant, name) ? each.files : [])),
+      ],
+    }));
+    if (message !== null) return fail({ code: 'TOO_LARGE', message });
+    const reservation = { tenant, files };
+    this.#reservations.add(reservation);
+    return succeed({ [Symbol.dispose]: () => void this.#reservations.delete(reservation) });
+  }
+
+  /** Runs that already have the file as an input retain it until they finish. */
+  async delete(tenant: string, sha256: string): Promise<Answer<void>> {
+    if (this.#deps.tables.files.get({ tenant, sha256 }) === undefined)
+      return fail({ code: 'NOT_FOUND', message: `${tenant} has no uploaded file ${sha256}` });
+    const outcome = await this.#deps.propose({ type: 'file-delete', tenant, sha256 });
+    return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
+  }
+
+  async deleteOutputs(runId: string): Promise<Answer<void>> {
+    const { tables, propose } = this.#deps;
+    if (tables.run(runId)?.result?.files === undefined)
+      return fail({ code: 'NOT_FOUND', message: `run ${runId} has no output files` });
+    const consumer = tables
+      .activeRuns()
+      .find(({ spec }) => spec.inputs?.some((input) => 'runId' in input && input.runId === runId));
+    if (consumer !== undefined) {
+      const message = `run ${consumer.spec.id} still needs the outputs of run ${runId}: wait for it or cancel it`;
+      return fail({ code: 'CONFLICT', message });
+    }
+    const outcome = await propose({ type: 'run-files-delete', runId });
+    return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
+  }
+
+  #expire(): void {
+    const { tables, propose, clock } = this.#deps;
+    const uploadedBeforeMs = clock.nowMs() - UPLOAD_RETENTION_MS;
+    if (tables.files.all().some((file) => file.uploadedAtMs < uploadedBeforeMs))
+      void propose({ type: 'files-expire', uploadedBeforeMs });
+  }
+}
+
+export function refuseUpload({ code, message }: IngestFailure): Answer<never> {
+  if (code === 'DISK') return fail({ code: 'DISK_FULL', message, retryAfterSeconds: 30 });
+  return fail({ code: code === 'TOO_LARGE' ? 'TOO_LARGE' : 'BAD_REQUEST', message });
+}

@@ -1,0 +1,36 @@
+/** The calls that a benchmark measures. A profile is stored under its input size, so that size must be real. Pure. */
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { BenchmarkRequest } from '../requests.ts';
+import { prepareCall } from './function-call.ts';
+import { adviseSize, resizeCall } from './input-size.ts';
+
+export type SizedBenchmark = BenchmarkRequest & Pick<RunSpec, 'command' | 'inputSize' | 'parameters'>;
+
+export function sizeBenchmark(tables: Tables, task: Task, request: BenchmarkRequest): Answer<SizedBenchmark> {
+  const call = prepareCall(tables, task, request);
+  if (!call.ok) return call;
+  const { command, inputSize, parameters, sizeGuess } = call.value;
+  if (sizeGuess !== undefined) {
+    const advice = adviseSize(sizeGuess.field, task.settings?.sizeFrom);
+    return fail({
+      code: 'BAD_REQUEST',
+      message: `the input size of this benchmark could only be guessed; ${advice}`,
+    });
+  }
+  const timeLimitMs = request.timeLimitMs ?? task.settings?.timeLimitMs ?? null;
+  return succeed({ ...request, command, inputSize, parameters, timeLimitMs });
+}
+
+/** The same call at half the size; null if changing a number would not halve the function's input. */
+export function halveRequest(task: Task, request: SizedBenchmark): SizedBenchmark | null {
+  const { command, inputSize, inputs } = request;
+  // A command that names the size too would be given two sizes that disagree.
+  const isNamed = command.split(/[^\w.]+/).includes(String(inputSize));
+  const mayDescribeFiles = inputs !== undefined && task.settings?.sizeFrom === undefined;
+  if (inputSize < 2 || isNamed || mayDescribeFiles) return null;
+  const half = resizeCall(task, request, Math.floor(inputSize / 2));
+  return half && { ...request, ...half };
+}

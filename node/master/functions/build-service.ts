@@ -1,0 +1,170 @@
+/**
+ * Resolves and installs dependencies. Each step is an ordinary run, so it is placed, limited, logged and cancelled like
+ * one. Results are reused within a tenant only: a build executes that tenant's code and cannot be trusted by another.
+ */
+import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobRef } from '../../../protocols/schema/files.ts';
+import {
+  type BuildStep,
+  type BuiltEnvironment,
+  type Dependencies,
+  ENVIRONMENT_FILE,
+  LOCK_FILE,
+  type Runtime,
+} from '../../../protocols/schema/function.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { MOST_URGENT, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Clock, Random } from '../../ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import { logTail } from '../run-log-tail.ts';
+
+export interface BuildServiceOptions {
+  readonly buildTimeLimitMs: number;
+}
+
+export interface BuildServiceDependencies {
+  readonly tables: Pick<Tables, 'tasks'>;
+  readonly admit: (spec: RunSpec) => Promise<Answer<Run>>;
+  readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
+  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface BuildOrder {
+  /** The task whose bundle declares the dependencies. It must be committed. */
+  readonly task: Task;
+  readonly runtime: Runtime;
+  readonly platform: string;
+  readonly onRun?: (runId: string, stage: BuildStep['stage']) => void;
+}
+
+interface RunningStep {
+  readonly admitted: Promise<Answer<Run>>;
+  readonly product: Promise<Answer<BlobRef>>;
+}
+
+export class BuildService {
+  readonly #options: BuildServiceOptions;
+  readonly #deps: BuildServiceDependencies;
+  readonly #running = new Map<string, RunningStep>();
+  readonly #stopped = new AbortController();
+
+  constructor(options: BuildServiceOptions, dependencies: BuildServiceDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** The latest dependencies built from this manifest. The function's own come first, so a redeploy keeps its versions. */
+  find(task: Pick<Task, 'name' | 'tenant'>, runtime: Runtime, manifest: string): Dependencies | undefined {
+    const matching = this.#built(task, runtime).filter(
+      ({ dependencies }) => dependencies.manifest === manifest,
+    );
+    return (matching.findLast(({ name }) => name === task.name) ?? matching.at(-1))?.dependencies;
+  }
+
+  resolve(order: BuildOrder, manifest: string): Promise<Answer<BlobRef>> {
+    return this.#step(order, 'resolve', manifest, { outputs: [LOCK_FILE] });
+  }
+
+  async install(order: BuildOrder, lock: BlobRef): Promise<Answer<BuiltEnvironment>> {
+    const { task, runtime, platform } = order;
+    const existing = this.#built(task, runtime)
+      .flatMap(({ dependencies }) =>
+        dependencies.lock.sha256 === lock.sha256 ? dependencies.environments : [],
+      )
+      .find((environment) => environment.platform === platform);
+    if (existing !== undefined) return succeed(existing);
+    const files = { inputs: [{ name: LOCK_FILE, ...lock }], outputs: [ENVIRONMENT_FILE] };
+    const built = await this.#step(order, 'install', lock.sha256, files);
+    return built.ok ? succeed({ platform, ...built.value }) : built;
+  }
+
+  #built(owner: Pick<Task, 'tenant'>, runtime: Runtime): { name: string; dependencies: Dependencies }[] {
+    return this.#deps.tables.tasks().flatMap((task) => {
+      const dependencies = task.deployment?.dependencies;
+      return dependencies?.runtime === runtime && tenantOf(task) === tenantOf(owner)
+        ? [{ name: task.name, dependencies }]
+        : [];
+    });
+  }
+
+  /** Concurrent requests for the same step share one run. */
+  async #step(
+    order: BuildOrder,
+    stage: BuildStep['stage'],
+    hash: string,
+    files: Pick<RunSpec, 'inputs' | 'outputs'>,
+  ): Promise<Answer<BlobRef>> {
+    const { task, runtime, platform } = order;
+    const key = [tenantOf(task), stage, platform, hash].join('\n');
+    let step = this.#running.get(key);
+    if (step === undefined) {
+      const admitted = this.#deps.admit({ ...this.#spec(task, { stage, runtime, platform }), ...files });
+      const product = admitted
+        .then((run) => (run.ok ? this.#product(run.value.spec.id) : run))
+        .finally(() => this.#running.delete(key));
+      step = { admitted, product };
+      this.#running.set(key, step);
+    }
+    const announced = step.admitted.then((run) => run.ok && order.onRun?.(run.value.spec.id, stage));
+    const [product] = await Promise.all([step.product, announced]);
+    return product;
+  }
+
+  async #product(runId: string): Promise<Answer<BlobRef>> {
+    const finished = await this.#deps.finished(runId, this.#stopped.signal);
+    if (this.#stopped.signal.aborted)
+      return fail({
+        code: 'NO_MASTER',
+        message: 'the master changed during the build; deploy again',
+        retryAfterSeconds: 1,
+      });
+    if (!finished.ok) return finished;
+    const { state, result, error } = finished.value;
+    const [file] = result?.files ?? [];
+    if (state === 'succeeded' && file !== undefined) return succeed({ sha256: file.sha256, size: file.size });
+    const cause =
+      state === 'timed_out'
+        ? `it exceeded --build-time-limit (${this.#options.buildTimeLimitMs / 1000} s)`
+        : (error ?? state);
+    const log = await logTail(finished.value, this.#deps.shelf);
+    return fail({
+      code: 'UNPROCESSABLE',
+      message: `the dependency build (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,
+    });
+  }
+
+  #spec(task: Task, build: BuildStep): RunSpec {
+    const createdAtMs = this.#deps.clock.nowMs();
+    return {
+      id: this.#deps.random.id(),
+      taskId: task.id,
+      purpose: 'build',
+      build,
+      command: `${build.runtime}-build ${build.stage}`,
+      inputSize: 0,
+      parameters: null,
+      droppedParameters: null,
+      secrets: [],
+      mode: 'INOP',
+      ways: 1,
+      choice: null,
+      sensitive: false,
+      pinnedTo: null,
+      measure: null,
+      timeLimitMs: this.#options.buildTimeLimitMs,
+      // A deployment should not wait behind the backlog of its own tenant.
+      priority: MOST_URGENT,
+      idempotencyKey: null,
+      createdAtMs,
+      ...(task.tenant !== undefined && { tenant: task.tenant }),
+    };
+  }
+}

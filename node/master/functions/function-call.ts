@@ -1,0 +1,165 @@
+/** Applies the settings of a function to one call: at submission, and again at dispatch. Pure. */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
+import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Tables } from '../../state/tables.ts';
+import { admitInputs, type InputRequest, isBelow, stageInputs } from '../files/run-inputs.ts';
+import { expandTemplate, parseTemplate } from './argument-template.ts';
+import { sizeCall } from './input-size.ts';
+
+export interface CallRequest extends Pick<RunSpec, 'outputs' | 'after'> {
+  /** Absent or null: the command of the task. */
+  readonly command?: string | null;
+  /** Absent or null: taken from the event or the input files. */
+  readonly inputSize?: number | null;
+  /** The event: valid JSON, as it was written. */
+  readonly parameters?: string | null;
+  readonly inputs?: readonly InputRequest[];
+}
+
+export type FunctionCall = Pick<
+  RunSpec,
+  'command' | 'inputSize' | 'parameters' | 'sizeGuess' | 'inputs' | 'outputs'
+>;
+
+/** Validates the call, so that a mistake is reported before a run exists. */
+export function prepareCall(
+  tables: Pick<Tables, 'files' | 'tasks' | 'run' | 'profiles'>,
+  task: Task,
+  request: CallRequest,
+): Answer<FunctionCall> {
+  const { inputSize = null, parameters = null } = request;
+  if (parameters !== null && Buffer.byteLength(parameters) > MAX_PARAMETERS_BYTES) {
+    const message = `parameters are at most ${MAX_PARAMETERS_BYTES / 1024} KiB as JSON; pass larger data as an input file`;
+    return fail({ code: 'TOO_LARGE', message });
+  }
+  const command = commandOf(task, request.command ?? task.command);
+  if (!command.ok) return fail({ code: 'UNPROCESSABLE', message: command.error });
+  const inputs = admitInputs(tables, tenantOf(task), request.inputs ?? [], runsBefore(request.after));
+  if (!inputs.ok) return inputs;
+  const staged = stageInputs(tables, inputs.value);
+  const sized = sizeCall(task, {
+    inputSize,
+    parameters,
+    files: staged.ok ? staged.value : null,
+    hasOtherSizes: tables.profiles(task.id).some((profile) => profile.inputSize > 0),
+  });
+  if (!sized.ok) return sized;
+  const outputs = outputsOf(task, request);
+  const call = {
+    command: command.value,
+    ...sized.value,
+    ...(inputs.value.length > 0 && { inputs: inputs.value }),
+    ...(outputs.length > 0 && { outputs }),
+  };
+  const problem = whyInvalid(task, call, !staged.ok);
+  return problem === null ? succeed(call) : fail({ code: 'BAD_REQUEST', message: problem });
+}
+
+/** The outputs of the function and of the request, without paths that another one contains. */
+export function outputsOf(
+  { settings }: Pick<Task, 'settings'>,
+  { outputs = [] }: CallRequest,
+): readonly string[] {
+  const template = settings?.args === undefined ? null : parseTemplate(settings.args);
+  const all = [
+    ...new Set([...(settings?.outputs ?? []), ...(template?.ok ? template.value.outputs : []), ...outputs]),
+  ];
+  return all.filter((path) => !all.some((other) => other !== path && isBelow(path, other)));
+}
+
+const startedFile = (task: Task): string => task.entry ?? task.fileName;
+
+function whyInvalid(task: Task, call: FunctionCall, awaitsFiles: boolean): string | null {
+  const file = startedFile(task);
+  const replacing = call.inputs?.find(({ name }) => isBelow(file, name));
+  if (replacing !== undefined)
+    return `the input ${replacing.name} would replace the function's own file: rename the input`;
+  const undeclared = whyUndeclared(task, call);
+  if (undeclared !== null) return undeclared;
+  // The size of an input that a parent run has yet to produce is checked at dispatch.
+  const { sizeGuess: _, ...unguessed } = call;
+  const args = argumentsOf(task, awaitsFiles && task.settings?.sizeFrom !== undefined ? unguessed : call);
+  return args.ok ? null : args.error;
+}
+
+/** Null: the function has no argument template. */
+function argumentsOf(task: Task, call: FunctionCall): Outcome<readonly string[] | null, string> {
+  const { args, sizeFrom = 'input_size' } = task.settings ?? {};
+  if (args === undefined) return succeed(null);
+  if (call.sizeGuess !== undefined && /(?<!\{)\{size\}/.test(args))
+    return fail(`the function's arguments use {size}, but the input size is unknown: provide ${sizeFrom}`);
+  return expandTemplate(args, startedFile(task), call);
+}
+
+/** With a free choice of paths, a caller could plant a module that prints the function's secrets, or collect them. */
+function whyUndeclared(task: Task, { inputs = [], outputs = [] }: FunctionCall): string | null {
+  const hasSecrets = task.secrets.length > 0;
+  const accepted = task.settings?.inputs ?? (hasSecrets ? [] : null);
+  const input = inputs.find(({ name }) => accepted?.some((path) => isBelow(name, path)) === false);
+  if (input !== undefined)
+    return `${task.name} does not accept an input named ${input.name} (accepted: ${accepted?.join(', ') || 'none'}); declare it with --accept-input when deploying`;
+  const output = hasSecrets ? outputs.find((path) => !outputsOf(task, {}).includes(path)) : undefined;
+  return output === undefined
+    ? null
+    : `${task.name} has secrets, so the output ${output} must be declared when deploying`;
+}
+
+function commandOf(task: Task, asked: string | null): Outcome<string, string> {
+  const { id, command, deployment, secrets } = task;
+  if (asked === null)
+    return fail(
+      `it is not known how to start ${task.fileName}; upload it again with the field command, or with a #! line`,
+    );
+  if (asked === command) return succeed(asked);
+  if (deployment?.handler && command !== null) {
+    if (asked === deployment.handler.runtime) return succeed(command);
+    return fail(`${task.name} is a handler, so its command cannot be changed: give ${command}`);
+  }
+  // A caller could otherwise print the secrets with a program of its own choice.
+  if (secrets.length === 0) return succeed(asked);
+  return fail(
+    `task ${id} has secrets, which are for its own command only (${command}): give that one, or upload the file again with another`,
+  );
+}
+
+type FunctionFields = Pick<
+  Dispatch,
+  'inputSize' | 'deployment' | 'function' | 'args' | 'inputs' | 'outputs' | 'network' | 'graceMs' | 'build'
+>;
+
+/** The part of a dispatch that describes the function and its files, or why the run cannot start. */
+export function dispatchFields(
+  tables: Pick<Tables, 'run' | 'versionsOf'>,
+  task: Task,
+  spec: RunSpec,
+): Outcome<FunctionFields, string> {
+  const { deployment, settings = {} } = task;
+  const inputs = stageInputs(tables, spec.inputs ?? []);
+  if (!inputs.ok) return inputs;
+  const common = {
+    ...(deployment !== undefined && { deployment }),
+    ...(inputs.value.length > 0 && { inputs: inputs.value }),
+    ...(spec.outputs !== undefined && { outputs: spec.outputs }),
+  };
+  if (spec.build !== undefined) return succeed({ ...common, inputSize: 0, build: spec.build });
+  const { sizeGuess, ...unguessed } = spec;
+  const late =
+    sizeGuess && sizeCall(task, { inputSize: null, parameters: spec.parameters, files: inputs.value });
+  const call = late?.ok ? { ...unguessed, ...late.value } : spec;
+  const args = argumentsOf(task, call);
+  if (!args.ok) return args;
+  const numbered =
+    deployment && tables.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === task.id);
+  return succeed({
+    ...common,
+    ...(numbered !== undefined && { function: { name: task.name, version: numbered.version } }),
+    inputSize: call.inputSize,
+    ...(args.value !== null && { args: args.value }),
+    ...(settings.network !== undefined && { network: settings.network }),
+    ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
+  });
+}

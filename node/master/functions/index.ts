@@ -1,0 +1,42 @@
+/** Wires the master's services for deployed functions. */
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { DomainOffer } from '../offers.ts';
+import { BuildService, type BuildServiceDependencies, type BuildServiceOptions } from './build-service.ts';
+import { DeployJobs } from './deploy-jobs.ts';
+import { DeployService, type DeployServiceDependencies } from './deploy-service.ts';
+import { PlatformBuilds, type PlatformBuildsDependencies } from './platform-builds.ts';
+
+export interface Functions extends Pick<DeployJobs, 'deploy'>, Pick<PlatformBuilds, 'holds'> {
+  start(): void;
+  stop(): void;
+}
+
+type Dependencies = Omit<
+  BuildServiceDependencies & DeployServiceDependencies & PlatformBuildsDependencies,
+  'builds' | 'nodes'
+> & { readonly domains: () => readonly DomainOffer[] };
+
+export function createFunctions(options: BuildServiceOptions, dependencies: Dependencies): Functions {
+  const { domains, board } = dependencies;
+  const nodes = (): readonly CapacityNotice[] => {
+    const open = new Set(domains().flatMap(({ node, takesRuns }) => (takesRuns === false ? [] : [node])));
+    return [...open].flatMap((node) => board.get(node)?.notice ?? []);
+  };
+  const builds = new BuildService(options, dependencies);
+  const platforms = new PlatformBuilds({ ...dependencies, nodes, builds });
+  const service = new DeployService({ ...dependencies, nodes, builds });
+  const jobs = new DeployJobs({ ...dependencies, service });
+  return {
+    deploy: (...request) => jobs.deploy(...request),
+    holds: (spec) => platforms.holds(spec),
+    start: () => {
+      service.start();
+      platforms.start();
+    },
+    stop: () => {
+      platforms.stop();
+      service.stop();
+      builds.stop();
+    },
+  };
+}

@@ -1,0 +1,125 @@
+/** Determines the input size of a run, on which its cache prediction depends. Pure. */
+import type { RunFile } from '../../../protocols/schema/files.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { isBelow } from '../files/run-inputs.ts';
+import { inputSizeOf } from '../submission.ts';
+import { readField, setField } from './event-fields.ts';
+
+type SizedTask = Pick<Task, 'settings' | 'deployment'>;
+export type SizedCall = Pick<RunSpec, 'inputSize' | 'parameters' | 'sizeGuess'>;
+
+export interface Call {
+  /** The size that the request states beside the event. */
+  readonly inputSize: number | null;
+  readonly parameters: string | null;
+  /** Null: a parent run has not produced them yet. */
+  readonly files: readonly RunFile[] | null;
+  /** Whether the function was benchmarked at a size above 0. */
+  readonly hasOtherSizes?: boolean;
+}
+
+const FILE_PREFIX = 'input.';
+const DEFAULT_FIELD = 'input_size';
+
+/**
+ * The size comes from the function's `sizeFrom` source, else from the request, else it is a guess. A stated size is
+ * written into an event that lacks the source field, so that the function works on the size that was predicted for.
+ */
+export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
+  const { parameters } = call;
+  const source = task.settings?.sizeFrom;
+  const fallback = inputSizeOf(parameters);
+  if (fallback === null)
+    return refuse(
+      `parameters.input_size must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}; leave it out to use the size of the parameters in bytes`,
+    );
+  const inEvent = readField(parameters, DEFAULT_FIELD) === null ? null : fallback;
+  const measured = source === undefined ? succeed(null) : measure(source, call);
+  if (!measured.ok) return measured;
+  const sizes = [...new Set([measured.value, call.inputSize, inEvent].filter((size) => size !== null))];
+  const [inputSize] = sizes;
+  if (sizes.length > 1)
+    return refuse(
+      `the input size and ${source ?? DEFAULT_FIELD} disagree (${sizes.join(' and ')}): give only one`,
+    );
+  if (inputSize === undefined) return succeed(guess(task, call, fallback));
+  const field = source ?? (task.deployment?.handler && parameters === null ? DEFAULT_FIELD : null);
+  if (measured.value !== null || field === null || field.startsWith(FILE_PREFIX))
+    return succeed({ inputSize, parameters });
+  const event = setField(parameters ?? '{}', field, inputSize);
+  if (event === null) return refuse(`the event must be a JSON object that can hold the size field ${field}`);
+  return succeed({ inputSize, parameters: event });
+}
+
+/** The same call at another size; null unless a number in the call controls the size. */
+export function resizeCall(task: SizedTask, { parameters }: SizedCall, inputSize: number): SizedCall | null {
+  const { sizeFrom = DEFAULT_FIELD, args = '{size}' } = task.settings ?? {};
+  if (parameters === null)
+    return sizeFrom === DEFAULT_FIELD && args.includes('{size}') ? { inputSize, parameters } : null;
+  if (!/^\d+$/.test(readField(parameters, sizeFrom) ?? '')) return null;
+  return { inputSize, parameters: setField(parameters, sizeFrom, inputSize) };
+}
+
+/** Null: the call does not have this file or field. */
+function measure(source: string, { parameters, files }: Call): Answer<number | null> {
+  const path = source.startsWith(FILE_PREFIX) ? source.slice(FILE_PREFIX.length) : source;
+  const json = readField(parameters, source);
+  if (json === null) {
+    const matching = (files ?? []).filter(({ name }) => isBelow(name, path));
+    return succeed(matching.length === 0 ? null : matching.reduce((sum, { size }) => sum + size, 0));
+  }
+  const size = sizeOf(JSON.parse(json));
+  if (size !== null || json === 'null') return succeed(size);
+  return refuse(
+    `the event field ${source} gives the input size, so it must be a non-negative number, a string or an array, not ${json.slice(0, 40)}`,
+  );
+}
+
+function sizeOf(value: unknown): number | null {
+  if (typeof value === 'string')
+    return /^\d{1,15}(\.\d+)?$/.test(value) ? Math.round(Number(value)) : value.length;
+  if (Array.isArray(value)) return value.length;
+  return typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER
+    ? Math.round(value)
+    : null;
+}
+
+/** A call without any input has size 0, unless a handler that is known to have sizes falls back to its own default. */
+function guess({ settings, deployment }: SizedTask, call: Call, inputSize: number): SizedCall {
+  const { parameters, files } = call;
+  const hasNoEvent = parameters === null || (deployment !== undefined && /^\s*\{\s*\}\s*$/.test(parameters));
+  const hasSize = settings?.sizeFrom !== undefined || (deployment?.handler && call.hasOtherSizes);
+  if (hasNoEvent && files?.length === 0 && !hasSize) return { inputSize: 0, parameters };
+  return { inputSize, parameters, sizeGuess: { field: settings?.sizeFrom ?? suggestSource(call) } };
+}
+
+const SIZE_LIKE = /^n$|size|count|len|width|rows|num/i;
+/** A suggestion appears in messages as part of a command. */
+const SHELL_SAFE = /^\w[\w./-]{0,127}$/;
+
+function suggestSource({ parameters, files }: Call): string | null {
+  const event: unknown = JSON.parse(parameters ?? 'null');
+  const fields =
+    typeof event === 'object' && event !== null && !Array.isArray(event) ? Object.entries(event) : [];
+  const candidates = [
+    ...fields.flatMap(([name, value]) => {
+      const size = typeof value === 'string' && !SIZE_LIKE.test(name) ? null : sizeOf(value);
+      return size === null || name === 'array_index' ? [] : [{ name, size }];
+    }),
+    ...(files ?? []).map(({ name, size }) => ({ name: FILE_PREFIX + name, size })),
+  ]
+    .filter(({ name }) => SHELL_SAFE.test(name))
+    .sort((a, b) => b.size - a.size);
+  return (candidates.find(({ name }) => SIZE_LIKE.test(name)) ?? candidates[0])?.name ?? null;
+}
+
+/** @param sizeFrom the setting of the function, if it has one */
+export function adviseSize(field: string | null, sizeFrom: string | undefined): string {
+  if (sizeFrom !== undefined)
+    return `the function takes its size from ${sizeFrom}, which was not available: provide it, or set input_size`;
+  return `deploy or upload the function with --size-from ${field ?? 'FIELD'}, or set input_size`;
+}
+
+const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });

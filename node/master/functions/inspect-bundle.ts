@@ -1,0 +1,141 @@
+/** Works out from a bundle and its settings what to start and what to install. It never executes the bundle's code. */
+import { normalize } from 'node:path';
+import { isValid } from '../../../protocols/schema/check.ts';
+import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
+import { CONFIG_FILE, type FunctionConfig, toSettings } from '../../../protocols/schema/function-config.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { MAX_VARIABLES_BYTES, type Task, VARIABLE_RULE, Variables } from '../../../protocols/schema/task.ts';
+import type { BundleFiles } from '../../bundle/types.ts';
+import { detectDependencies } from '../../environments/detect.ts';
+import { definesOnlyHandler, detectHandler } from '../../runtimes/detect.ts';
+import { splitCommand } from '../../worker/command.ts';
+import { commandFor, flawOf, functionNameOf } from '../submission.ts';
+import { readConfig } from './read-config.ts';
+
+const DEFAULT_GRACE_MS = 2_000;
+/** How much of a source file is examined for handlers. */
+export const SOURCE_BYTES = 256 * 1024;
+const COMMANDS: Readonly<Record<Runtime, string>> = { python: 'python3', node: 'node' };
+const MANIFESTS = [CONFIG_FILE, 'requirements.txt', 'pyproject.toml', 'package.json'];
+
+interface Start {
+  readonly handler: Handler | null;
+  readonly entry: string;
+  readonly command: string;
+}
+
+export interface Inspection {
+  readonly fields: Pick<
+    Task,
+    'name' | 'command' | 'entry' | 'environment' | 'needs' | 'maxRunning' | 'settings'
+  >;
+  readonly handler: Handler | null;
+  /** Null: there is nothing to install. */
+  readonly declared: { readonly runtime: Runtime; readonly manifest: string; readonly source: string } | null;
+}
+
+export async function inspectBundle(
+  files: BundleFiles,
+  fileName: string,
+  overrides: FunctionConfig,
+): Promise<Outcome<Inspection, string>> {
+  if (files.paths.length === 0)
+    return fail(`${fileName} contains no files; check the path and .fschedignore`);
+  const read = await readConfig(files, overrides);
+  if (!read.ok) return read;
+  const config = read.value;
+  const environment = Object.entries(config.environment ?? {})
+    .map(([name, value]) => ({ name, value }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (
+    !isValid(Variables, environment) ||
+    Buffer.byteLength(JSON.stringify(config.environment ?? {})) > MAX_VARIABLES_BYTES
+  )
+    return fail(
+      `the environment variables are invalid: they may total ${MAX_VARIABLES_BYTES} bytes, and a name has ${VARIABLE_RULE}`,
+    );
+  const start = await findStart(files, config);
+  if (!start.ok) return start;
+  const { handler, entry, command } = start.value;
+  const misplaced = findMisplacedManifest(files, entry);
+  if (misplaced !== undefined)
+    return fail(
+      `${misplaced} is not at the top of the bundle and would be ignored: deploy that directory itself, or pack its contents without the enclosing folder`,
+    );
+  const runtime = runtimeOf(command);
+  const declared = runtime === null ? succeed(null) : await detectDependencies(files, { runtime, entry });
+  if (!declared.ok) return declared;
+  const { memory_bytes: memoryBytes, cpus, max_running: maxRunning } = config;
+  const needs = { ...(memoryBytes !== undefined && { memoryBytes }), ...(cpus !== undefined && { cpus }) };
+  return succeed({
+    handler,
+    declared: runtime && declared.value && { runtime, ...declared.value },
+    fields: {
+      name: config.name ?? functionNameOf(fileName),
+      command,
+      entry,
+      settings: { graceMs: DEFAULT_GRACE_MS, ...toSettings(config) },
+      ...(environment.length > 0 && { environment }),
+      ...(Object.keys(needs).length > 0 && { needs }),
+      ...(maxRunning !== undefined && { maxRunning }),
+    },
+  });
+}
+
+async function findStart(files: BundleFiles, config: FunctionConfig): Promise<Outcome<Start, string>> {
+  const isProgram = (config.entry ?? config.command ?? config.args) !== undefined;
+  if (isProgram && config.handler !== undefined)
+    return fail(
+      '"handler" cannot be combined with "entry", "command" or "args", which describe a plain program',
+    );
+  if (isProgram) return findProgram(files, config);
+  const detected = await detectHandler(files, config.handler ?? null);
+  if (detected.ok) {
+    const handler = detected.value;
+    return succeed({ handler, entry: handler.file, command: COMMANDS[handler.runtime] });
+  }
+  const { code, message } = detected.error;
+  if (code !== 'NONE' || config.handler !== undefined) return fail(message);
+  // A Python or Node module whose handler has an unusual name would exit with 0 and do nothing if started as a script.
+  const program = await findProgram(files, config);
+  if (program.ok && runtimeOf(program.value.command) === null) return program;
+  return fail(`${message}; to run a plain program instead, name its file with --entry`);
+}
+
+async function findProgram(files: BundleFiles, config: FunctionConfig): Promise<Outcome<Start, string>> {
+  const words = config.command === undefined ? succeed([]) : splitCommand(config.command);
+  if (!words.ok) return fail(words.error.message);
+  const candidates = files.paths.filter((path) => !MANIFESTS.includes(path) && !path.startsWith('.'));
+  const entry =
+    config.entry ??
+    words.value.map((word) => normalize(word)).find((word) => candidates.includes(word)) ??
+    (candidates.length === 1 ? candidates[0] : undefined);
+  if (entry === undefined) return fail('the bundle has several files: name the one to start with --entry');
+  const source = await files.read(entry, SOURCE_BYTES);
+  if (source === null) return fail(`the bundle has no file ${entry}; build it first, or correct "entry"`);
+  const head = source.subarray(0, 512);
+  const command = config.command ?? commandFor(entry, head);
+  const flaw = flawOf(entry, head, command);
+  if (flaw !== null) return fail(flaw);
+  if (command === null)
+    return fail(`${entry} is not a Linux executable or a known kind of script: give --command`);
+  if (config.command === undefined && definesOnlyHandler(entry, Buffer.from(source).toString()))
+    return fail(
+      `${entry} only defines a handler, so it would do nothing as a plain program: deploy it without --entry and --args`,
+    );
+  return succeed({ handler: null, entry, command });
+}
+
+function runtimeOf(command: string): Runtime | null {
+  const [program] = command.trim().split(/\s/, 1);
+  return program === COMMANDS.python ? 'python' : program === COMMANDS.node ? 'node' : null;
+}
+
+/** A manifest beside the started file, in a bundle that has none at its top. */
+function findMisplacedManifest({ paths }: BundleFiles, entry: string): string | undefined {
+  if (MANIFESTS.some((name) => paths.includes(name))) return undefined;
+  const folders = entry.split('/').slice(0, -1);
+  return folders
+    .flatMap((_, depth) => MANIFESTS.map((name) => [...folders.slice(0, depth + 1), name].join('/')))
+    .find((path) => paths.includes(path));
+}

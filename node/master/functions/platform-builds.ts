@@ -1,0 +1,113 @@
+/**
+ * Installs the dependencies of deployed functions for further platforms: a node with another architecture joins, or an
+ * interpreter is upgraded. It covers the newest version of each function, and older versions that have active runs.
+ */
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { Dependencies, Runtime } from '../../../protocols/schema/function.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel, Clock, Logger } from '../../ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Propose } from '../propose.ts';
+import type { BuildService } from './build-service.ts';
+
+const PERIOD_MS = 5_000;
+const RETRY_AFTER_MS = 600_000;
+
+export interface PlatformBuildsDependencies {
+  readonly tables: Pick<Tables, 'tasks' | 'task' | 'taskNamed' | 'activeRuns'>;
+  /** The nodes that accept runs. */
+  readonly nodes: () => readonly CapacityNotice[];
+  readonly builds: Pick<BuildService, 'install'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The platforms of the nodes that the function may use, the most common first. */
+export function platformsFor(
+  { settings }: Pick<Task, 'settings'>,
+  runtime: Runtime,
+  nodes: readonly CapacityNotice[],
+): readonly string[] {
+  const usable = nodes.filter((node) => settings?.network !== true || node.allowsNetwork === true);
+  const groups = Map.groupBy(
+    usable.flatMap(({ platforms }) => platforms?.[runtime] ?? []),
+    String,
+  );
+  return [...groups].sort(([, a], [, b]) => b.length - a.length).map(([platform]) => platform);
+}
+
+export class PlatformBuilds {
+  readonly #deps: PlatformBuildsDependencies;
+  readonly #retryAtMs = new Map<string, number>();
+  /** Each tenant has at most one of these builds at a time. */
+  readonly #busyTenants = new Set<string>();
+  #stop: Cancel | null = null;
+
+  constructor(dependencies: PlatformBuildsDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#check());
+  }
+
+  stop(): void {
+    this.#stop?.();
+  }
+
+  /** Why the run has to wait for a build; null if a node can run it now, or if waiting would not help. */
+  holds({ taskId, purpose }: RunSpec): string | null {
+    const task = this.#deps.tables.task(taskId);
+    const dependencies = task?.deployment?.dependencies;
+    if (task === undefined || !dependencies || purpose === 'build') return null;
+    const platforms = platformsFor(task, dependencies.runtime, this.#deps.nodes());
+    if (dependencies.environments.some(({ platform }) => platforms.includes(platform))) return null;
+    const next = this.#nextPlatform(task, dependencies);
+    return next === undefined ? null : `its dependencies are being built for ${next}`;
+  }
+
+  #nextPlatform(task: Task, { runtime, environments }: Dependencies): string | undefined {
+    return platformsFor(task, runtime, this.#deps.nodes()).find(
+      (platform) =>
+        !environments.some((each) => each.platform === platform) &&
+        !this.#retryAtMs.has(`${task.id} ${platform}`),
+    );
+  }
+
+  #check(): void {
+    const { tables, clock, logger } = this.#deps;
+    for (const [key, atMs] of this.#retryAtMs) if (atMs <= clock.monotonicMs()) this.#retryAtMs.delete(key);
+    const tasks = tables.tasks().filter(({ deployment }) => deployment?.dependencies);
+    if (tasks.length === 0) return;
+    const active = new Set(tables.activeRuns().map(({ spec }) => spec.taskId));
+    const newest = tasks.filter((task) => tables.taskNamed(task.name, tenantOf(task)) === task);
+    for (const task of [...tasks.filter(({ id }) => active.has(id)), ...newest]) {
+      const dependencies = task.deployment?.dependencies;
+      const tenant = tenantOf(task);
+      if (!dependencies || this.#busyTenants.has(tenant)) continue;
+      const platform = this.#nextPlatform(task, dependencies);
+      if (platform === undefined) continue;
+      this.#busyTenants.add(tenant);
+      void this.#build(task, dependencies, platform)
+        .catch((err: unknown) =>
+          logger.error({ err, taskId: task.id }, 'dependency build could not be started'),
+        )
+        .finally(() => this.#busyTenants.delete(tenant));
+    }
+  }
+
+  async #build(task: Task, { runtime, lock }: Dependencies, platform: string): Promise<void> {
+    const { builds, propose, clock, logger } = this.#deps;
+    const built = await builds.install({ task, runtime, platform }, lock);
+    if (built.ok) {
+      await propose({ type: 'task-environment', taskId: task.id, environment: built.value });
+    } else if (built.error.retryAfterSeconds === undefined) {
+      this.#retryAtMs.set(`${task.id} ${platform}`, clock.monotonicMs() + RETRY_AFTER_MS);
+      const [reason] = built.error.message.split('\n', 1);
+      logger.warn({ function: task.name, platform, reason }, 'dependency build failed');
+    }
+  }
+}

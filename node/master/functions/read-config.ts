@@ -1,0 +1,33 @@
+/** Reads `fsched.json` from a bundle and merges the settings of the deploy request over it. */
+import { explain, isValid } from '../../../protocols/schema/check.ts';
+import { CONFIG_FILE, FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { BundleFiles } from '../../bundle/types.ts';
+import { readJsonText } from '../../json-text.ts';
+
+const MAX_CONFIG_BYTES = 64 * 1024;
+
+export async function readConfig(
+  files: BundleFiles,
+  overrides: FunctionConfig,
+): Promise<Outcome<FunctionConfig, string>> {
+  const bytes = await files.read(CONFIG_FILE, MAX_CONFIG_BYTES + 1);
+  if (bytes === null) return succeed(overrides);
+  if (bytes.length > MAX_CONFIG_BYTES) return fail(`${CONFIG_FILE} exceeds ${MAX_CONFIG_BYTES / 1024} KiB`);
+  const text = readJsonText(bytes);
+  if (!text.ok) return fail(`${CONFIG_FILE} ${text.error}`);
+  const config: unknown = JSON.parse(text.value);
+  if (!isValid(FunctionConfig, config)) return fail(`${CONFIG_FILE}: ${explain(FunctionConfig, config)}`);
+  const known = Object.keys(FunctionConfig.properties);
+  const unknown = Object.keys(config).find((key) => key !== '$schema' && !known.includes(key));
+  if (unknown !== undefined)
+    return fail(
+      `${CONFIG_FILE} has the unknown key ${JSON.stringify(unknown.slice(0, 64))}; the keys are ${known.join(', ')}`,
+    );
+  // A request that chooses between handler and plain program discards the file's settings for the other kind.
+  const { handler: _handler, ...asProgram } = config;
+  const { entry: _entry, command: _command, args: _args, ...asHandler } = config;
+  const base =
+    overrides.handler !== undefined ? asHandler : overrides.entry !== undefined ? asProgram : config;
+  return succeed({ ...base, ...overrides, environment: { ...config.environment, ...overrides.environment } });
+}

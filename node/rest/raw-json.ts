@@ -1,0 +1,27 @@
+/** Embeds JSON text in a response unchanged. Parsing and writing it again would round large integers. */
+import { randomUUID } from 'node:crypto';
+
+/** Never sent, so no other string in a response can equal it. */
+const MARKER = randomUUID();
+let embedded: string[] | null = null;
+
+/** @param text valid JSON */
+export const rawJson = (text: string): unknown => ({
+  toJSON(): unknown {
+    if (embedded === null) return JSON.parse(text);
+    embedded.push(text);
+    return MARKER;
+  },
+});
+
+/** `JSON.stringify` that writes the text of `rawJson` values as it is. */
+export function stringify(data: unknown): string {
+  const texts: string[] = [];
+  embedded = texts;
+  try {
+    const json = JSON.stringify(data);
+    return texts.length === 0 ? json : json.replaceAll(`"${MARKER}"`, () => texts.shift() ?? 'null');
+  } finally {
+    embedded = null;
+  }
+}

@@ -1,0 +1,90 @@
+/** Requests that deploy and invoke functions, and their responses. */
+import Type from 'typebox';
+import { FileName, FunctionName, nullable, Sha256 } from '../../../protocols/schema/fields.ts';
+import { HandlerException } from '../../../protocols/schema/function.ts';
+import { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { jsonOf } from '../json.ts';
+import { MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
+import { SecretsField } from './secrets.ts';
+import { TaskAnswer } from './tasks.ts';
+
+const [taskExample] = TaskAnswer.examples;
+
+export const DeployBody = Type.Object(
+  {
+    sha256: { ...Sha256, description: 'Hash of the code, as POST /files returned it.' },
+    file_name: { ...FileName, description: 'Name of that file. A .zip, .tar, .tar.gz or .tgz is unpacked.' },
+    ...FunctionConfig.properties,
+    secrets: Type.Optional(SecretsField),
+    upgrade: Type.Optional(
+      Type.Boolean({
+        description: 'Resolve the dependencies again, even if their declaration is unchanged.',
+      }),
+    ),
+  },
+  {
+    title: 'DeployRequest',
+    examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
+  },
+);
+
+export const DeployAnswer = Type.Object(
+  {
+    ...TaskAnswer.properties,
+    created: Type.Boolean({
+      description: 'False if the newest version already had this code and these settings.',
+    }),
+    build: Type.Enum(['none', 'reused', 'installed'], { description: 'How the dependencies were obtained.' }),
+    warnings: Type.Array(Type.String()),
+  },
+  {
+    title: 'Deployment',
+    description: 'The function version that is now live.',
+    examples: [{ ...taskExample, created: true, build: 'none', warnings: [] }],
+  },
+);
+
+export const DeployProgress = Type.Object(
+  {
+    stage: Type.Enum(['inspect', 'resolve', 'install']),
+    run_id: nullable(
+      Type.String({ description: "The build run. Its standard error has the installer's output." }),
+    ),
+  },
+  {
+    title: 'DeployProgress',
+    description: 'The deployment is in progress. Repeat the request with the same Idempotency-Key.',
+    examples: [{ stage: 'install', run_id: 'run123' }],
+  },
+);
+
+export const InvokeParams = Type.Object({ name: { ...FunctionName, description: 'NAME or NAME@VERSION.' } });
+export const InvokeQuery = Type.Object({
+  max_slowdown: Type.Optional(MaxSlowdownField),
+  time_limit_seconds: Type.Optional(TimeLimitField),
+});
+export const Event = Type.Unknown({
+  title: 'FunctionEvent',
+  description: 'The event: any JSON value.',
+  examples: [{ width: 200 }],
+});
+
+export const InvokeAnswer = Type.Unknown({
+  title: 'ReturnValue',
+  description: "The handler's return value.",
+  headers: { 'fsched-run-id': { type: 'string', description: 'The run, for its logs and output files.' } },
+  examples: [{ width: 200, height: 150 }],
+});
+
+export const InvokeFailure = Type.Object(
+  {
+    ...Refusal.properties,
+    run_id: Type.Optional(Type.String()),
+    exception: Type.Optional(jsonOf(HandlerException)),
+  },
+  {
+    title: 'InvokeFailure',
+    description: 'The handler raised an exception, timed out or was cancelled.',
+    examples: [{ code: 'UNPROCESSABLE', message: "KeyError: 'width'", run_id: 'run123' }],
+  },
+);

@@ -1,0 +1,44 @@
+/** The fields of a task that describe its handler, dependencies and settings. */
+import Type, { type Static } from 'typebox';
+import { nullable } from '../../../protocols/schema/fields.ts';
+import { BuiltEnvironment, Handler } from '../../../protocols/schema/function.ts';
+import { SettingsFields } from '../../../protocols/schema/function-config.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { jsonOf, toJson } from '../json.ts';
+
+export const FunctionFields = Type.Object({
+  deployment: Type.Optional(
+    Type.Object(
+      {
+        handler: jsonOf(nullable(Handler)),
+        environments: Type.Array(jsonOf(BuiltEnvironment), {
+          description: 'Installed dependencies, one entry per platform.',
+        }),
+      },
+      { description: 'Present for a function that was deployed rather than uploaded.' },
+    ),
+  ),
+  settings: Type.Optional(jsonOf(SettingsFields)),
+});
+
+export function presentFunctionFields(
+  deployment: Task['deployment'],
+  settings: Task['settings'],
+): Static<typeof FunctionFields> {
+  const { timeLimitMs, graceMs, ...rest } = settings ?? {};
+  return {
+    ...(deployment !== undefined && {
+      deployment: {
+        handler: deployment.handler,
+        environments: [...(deployment.dependencies?.environments ?? [])],
+      },
+    }),
+    ...(settings !== undefined && {
+      settings: {
+        ...toJson(rest),
+        ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
+        ...(graceMs !== undefined && { grace_seconds: graceMs / 1000 }),
+      },
+    }),
+  };
+}

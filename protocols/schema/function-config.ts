@@ -1,0 +1,68 @@
+/** Function settings as users write them: in `fsched.json`, in a deploy request or in an upload form. */
+import Type from 'typebox';
+import { Command, FunctionName, MAX_TIME_LIMIT_MS, Needs, name, type Value } from './fields.ts';
+import { FunctionSettings, MAX_GRACE_MS } from './function.ts';
+import { ArchivePath, MaxRunning } from './task.ts';
+
+export const CONFIG_FILE = 'fsched.json';
+
+const { args, sizeFrom, inputs, outputs, network } = FunctionSettings.properties;
+
+export const SettingsFields = Type.Object({
+  args,
+  size_from: sizeFrom,
+  inputs,
+  outputs,
+  time_limit_seconds: Type.Optional(
+    Type.Number({
+      exclusiveMinimum: 0,
+      maximum: MAX_TIME_LIMIT_MS / 1000,
+      description: "Time limit of runs that set none, including scheduled runs. Default: the node's.",
+      'x-expected': `a number of seconds above 0 and at most ${MAX_TIME_LIMIT_MS / 1000}`,
+    }),
+  ),
+  grace_seconds: Type.Optional(
+    Type.Number({
+      minimum: 0,
+      maximum: MAX_GRACE_MS / 1000,
+      description: 'Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 0 for uploads.',
+      'x-expected': `a number of seconds from 0 to ${MAX_GRACE_MS / 1000}`,
+    }),
+  ),
+  network,
+});
+export type SettingsFields = Value<typeof SettingsFields>;
+
+export const FunctionConfig = Type.Object({
+  name: Type.Optional({ ...FunctionName, description: 'Default: the file name without its extension.' }),
+  handler: Type.Optional(
+    name(1280, { description: 'Module and function, such as app.handler. Default: the only candidate.' }),
+  ),
+  entry: Type.Optional({ ...ArchivePath, description: 'The file to start as a plain program.' }),
+  command: Type.Optional({ ...Command, description: 'The command that starts a plain program.' }),
+  ...SettingsFields.properties,
+  environment: Type.Optional(
+    Type.Unsafe<Readonly<Record<string, string>>>({
+      type: 'object',
+      additionalProperties: { type: 'string' },
+      description: 'Environment variables. Anyone who can read the function can see them.',
+      'x-expected': 'an object whose values are strings',
+    }),
+  ),
+  memory_bytes: Needs.properties.memoryBytes,
+  cpus: Needs.properties.cpus,
+  max_running: Type.Optional(MaxRunning),
+});
+export type FunctionConfig = Value<typeof FunctionConfig>;
+
+export const toSettings = (fields: SettingsFields): FunctionSettings => ({
+  ...(fields.args !== undefined && { args: fields.args }),
+  ...(fields.size_from !== undefined && { sizeFrom: fields.size_from }),
+  ...(fields.inputs !== undefined && { inputs: fields.inputs }),
+  ...(fields.outputs !== undefined && { outputs: fields.outputs }),
+  ...(fields.time_limit_seconds !== undefined && {
+    timeLimitMs: Math.ceil(fields.time_limit_seconds * 1000),
+  }),
+  ...(fields.grace_seconds !== undefined && { graceMs: Math.ceil(fields.grace_seconds * 1000) }),
+  ...(fields.network !== undefined && { network: fields.network }),
+});
