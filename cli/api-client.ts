@@ -308,5 +308,5 @@ function toFailure(status: number, body: string, url: string): CliError {
   }
   const { message, code } = (parsed ?? {}) as { message?: unknown; code?: unknown };
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
-  return new ApiFailure(status, code, inOwnWords(message));
+  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords));
 }

@@ -132,6 +132,12 @@ export const withNeedsOptions = (command: Command): Command =>
     .option('--memory <size>', 'memory that is kept for a run, such as 2GiB; it may use no more')
     .option('--cpus <n>', 'CPUs that are kept for a run (default: 1)');
 
+/** The parser of a repeatable option. */
+export const collect = (value: string, before: readonly string[] = []): readonly string[] => [
+  ...before,
+  value,
+];
+
 /** What was written for a flag, read; undefined where nothing was. */
 export const flagOf = <T>(
   flag: string,
@@ -153,6 +159,7 @@ export interface UrgencyFlags extends NeedsFlags {
   readonly finishBy?: string;
   readonly after?: string;
   readonly afterAnyEnd?: true;
+  readonly afterOutputs?: true;
   readonly retries?: string;
   readonly backoff?: string;
   readonly retryOn?: string;
@@ -169,6 +176,7 @@ export const withUrgencyOptions = (command: Command): Command =>
     .option('--finish-by <when>', 'end it then at the latest')
     .option('--after <runs>', 'start it once these runs (ID,ID) have succeeded; cancel it if one fails')
     .option('--after-any-end', 'start it then however they ended')
+    .option('--after-outputs', 'stage the output files of those runs in ./after/0, ./after/1, …')
     .option('--retries <n>', 'carry it out again, at most so often, when its program fails (default: 0)')
     .option('--backoff <time>', 'wait so long before the first retry, twice as long each time (default: 1s)')
     .option('--retry-on <statuses>', 'only after these exit statuses, or timeout: 75,timeout')
@@ -180,6 +188,7 @@ export const withUrgencyOptions = (command: Command): Command =>
 export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
   after: flagOf('--after', flags.after, runIds),
   after_any_end: flags.afterAnyEnd,
+  after_outputs: flags.afterOutputs,
   retries: flagOf('--retries', flags.retries, wholeNumber),
   backoff_seconds: flagOf('--backoff', flags.backoff, durationSeconds),
   retry_on: flags.retryOn?.split(',').map(exitOrTimeout),
@@ -215,13 +224,4 @@ function anyWholeNumber(name: string, value: string): number {
 export function wholeNumber(name: string, value: string): number {
   if (/^[0-9]+$/.test(value) && Number.isSafeInteger(Number(value))) return Number(value);
   throw usage(name, `write a whole number such as 1000, not ${JSON.stringify(value)}`);
-}
-
-/** Parameters of a run. */
-export function parseJson(name: string, value: string): unknown {
-  try {
-    return JSON.parse(value);
-  } catch {
-    throw usage(name, `write JSON such as '{"input_size": 1000}', not ${value}`);
-  }
 }

@@ -13,7 +13,8 @@ const isOver = (run: Run): boolean => run.finished_at !== null;
 
 export interface BenchmarkWatchOptions {
   readonly taskId: string;
-  readonly inputSize: number;
+  /** Undefined: the size of the benchmark's first run. */
+  readonly inputSize: number | undefined;
   /** Called with the lines to show in place of the last ones. */
   readonly draw: (lines: readonly string[]) => void;
 }
@@ -46,16 +47,17 @@ export class BenchmarkWatch implements AsyncDisposable {
     while (!this.#over.signal.aborted) {
       const runs = (await this.#list()).filter((run) => !earlier.has(run.run_id));
       if (this.#over.signal.aborted) return;
-      this.#options.draw(describeProgress(runs));
+      const { inputSize = runs.at(-1)?.input_size } = this.#options;
+      this.#options.draw(describeProgress(runs.filter((run) => run.input_size === inputSize)));
       await delay(POLL_MS, null, { signal: this.#over.signal }).catch(() => {});
     }
   }
 
   /** Empty when the node doesn't answer: the benchmark itself will say what is wrong. */
   async #list(): Promise<readonly Run[]> {
-    const { taskId, inputSize } = this.#options;
+    const { taskId } = this.#options;
     const runs = await listRuns(this.#client, taskId).catch(() => []);
-    return runs.filter((run) => run.purpose === 'benchmark' && run.input_size === inputSize);
+    return runs.filter((run) => run.purpose === 'benchmark');
   }
 }
 

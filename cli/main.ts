@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import { printableJson, printableLines } from '../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';
-import { note } from './output.ts';
+import { note, noteLines } from './output.ts';
 import { makeProgram } from './program.ts';
 
 /** For programs, which said --json. */
@@ -22,6 +22,7 @@ function report(error: unknown): number {
   if (process.env.FSCHED_DEBUG) process.stderr.write(`${printableLines(inspect(error))}\n`);
   else if (process.argv.includes('--json'))
     process.stderr.write(`${printableJson(JSON.stringify(toJson(error)))}\n`);
+  else if (isExpected && error.exitCode === EXIT.FAILED) noteLines(error.message);
   else note(isExpected ? error.message : `unexpected: ${messageOf(error)} (FSCHED_DEBUG=1 shows where)`);
   return isExpected ? error.exitCode : EXIT.INTERNAL;
 }

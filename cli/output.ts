@@ -36,6 +36,13 @@ export function note(clause: string): void {
   process.stderr.write(`fsched: ${printable(clause)}\n`);
 }
 
+/** For a message that ends in a log or a stack trace. Indenting keeps those lines from passing as ours. */
+export function noteLines(message: string): void {
+  const [first = '', ...rest] = message.trimEnd().split(/\r?\n/);
+  note(first);
+  for (const line of rest) process.stderr.write(`  | ${printableLines(line)}\n`);
+}
+
 /**
  * Passes on what a program wrote, piece by piece: byte for byte to a file or another program, but without control
  * characters (tabs and ends of lines aside) to a person's terminal, which they could take over. Returns how to write a

@@ -2,11 +2,16 @@
 import type { Result } from '../client/index.ts';
 import { EXIT, type ExitCode } from './exit-codes.ts';
 import { formatBytes, formatSeconds, plural } from './format.ts';
-import { note, passOn } from './output.ts';
+import { note, noteLines, passOn } from './output.ts';
 
 /** Passes the program's output on and sums the run up on standard error. */
-export function showResult(result: Result, mode: string | null, nameOf: (node: string) => string): void {
-  passOn(process.stdout)(bytesOf(result.stdout, result.stdout_base64));
+export function showResult(
+  result: Result,
+  mode: string | null,
+  nameOf: (node: string) => string,
+  stdout: NodeJS.WriteStream = process.stdout,
+): void {
+  passOn(stdout)(bytesOf(result.stdout, result.stdout_base64));
   passOn(process.stderr)(bytesOf(result.stderr, result.stderr_base64));
   for (const [stream, truncated, base64] of [
     ['standard output', result.stdout_truncated, result.stdout_base64],
@@ -33,7 +38,10 @@ export function noteEnd(result: Result, mode: string | null, nameOf: (node: stri
   ];
   note(`run ${result.id} ${result.state}: ${facts.filter((fact) => fact !== '').join(', ')}`);
   if (result.choice !== null) note(describeChoice(result.choice));
-  if (result.error !== null) note(result.error);
+  const guess = result.size_guess;
+  if (guess !== undefined && (guess.field !== null || mode !== 'INOP')) note(guess.message);
+  if (result.exception !== undefined) noteLines(`${result.error}\n${result.exception.stack}`);
+  else if (result.error !== null) note(result.error);
 }
 
 /** Nodes of older versions tell no bytes. */

@@ -3,7 +3,13 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BatchAnswer, Submission } from '../client/index.ts';
+import type {
+  BatchAnswer,
+  BenchmarkRequest,
+  RunRequest,
+  ScheduleRequest,
+  Submission,
+} from '../client/index.ts';
 import type { ApiClient } from './api-client.ts';
 import { repeatable } from './api-command.ts';
 import { encodeJson } from './api-request.ts';
@@ -12,7 +18,7 @@ import { showProgress } from './output.ts';
 
 /** As JSON, with the parameters as they were written: programs get them so. */
 export function writeSubmission(
-  submission: Omit<Submission, 'parameters'>,
+  submission: Submission | RunRequest | BenchmarkRequest | ScheduleRequest,
   parameters: string | undefined,
 ): string {
   const text = JSON.stringify(submission);

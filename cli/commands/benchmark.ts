@@ -3,6 +3,7 @@ import type { Benchmark, BenchmarkRequest, Task } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import {
   type ApiFlags,
+  collect,
   durationSeconds,
   flagOf,
   makeClient,
@@ -10,23 +11,27 @@ import {
   wholeNumber,
   withApiOptions,
 } from '../api-command.ts';
+import { encodeJson } from '../api-request.ts';
 import { BenchmarkWatch } from '../benchmark-watch.ts';
+import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { findTask } from '../lookup.ts';
 import { drawProgress, show } from '../output.ts';
 import { describeProfile, plotProfile } from '../profile-table.ts';
+import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
 import { onInterrupt } from '../signals.ts';
+import { writeSubmission } from '../submit-batch.ts';
 
-export interface ExecuteFlags extends ApiFlags {
+export interface ExecuteFlags extends ApiFlags, FileFlags {
   readonly command?: string;
   readonly timeLimit?: string;
 }
 
 /** The options that `run` and `benchmark` share. */
 export const withExecuteOptions = (command: Command): Command =>
-  withApiOptions(command, { patient: true })
+  withApiOptions(withFileOptions(command), { patient: true })
     .option('--command <command>', 'how to start the file (default: as uploaded, else by its extension)')
-    .option('--time-limit <time>', "kill the program after this long, such as 90s (default: the node's)");
+    .option('--time-limit <time>', "kill the program after this long, such as 90s (default: the function's)");
 
 /** What the person said, else what the node made of the upload: its field, its extension or its `#!` line. */
 function commandFor(task: Task, given: string | undefined): string {
@@ -38,21 +43,36 @@ function commandFor(task: Task, given: string | undefined): string {
   );
 }
 
+/** Undefined: the node takes the size from the event or the input files. */
+export function sizeOf(
+  size: string | undefined,
+  flags: FileFlags & { readonly event?: unknown },
+): number | undefined {
+  if ((size ?? flags.event ?? flags.input) === undefined)
+    throw new CliError(EXIT.USAGE, 'give a SIZE, an --event or an --input');
+  if (/^[{@]/.test(size ?? ''))
+    throw new CliError(EXIT.USAGE, 'SIZE is a number: pass an event with --event');
+  return flagOf('SIZE', size, wholeNumber);
+}
+
 /** The body of a request to run or benchmark. */
-export const executeBody = (
+export const executeBody = async (
+  client: ApiClient,
   task: Task,
-  inputSize: number,
+  inputSize: number | undefined,
   flags: ExecuteFlags,
-): Pick<BenchmarkRequest, 'command' | 'task_id' | 'input_size' | 'time_limit_seconds'> => ({
+): Promise<Omit<BenchmarkRequest, 'profiler' | 'executions'>> => ({
   command: commandFor(task, flags.command),
   task_id: task.task_id,
   input_size: inputSize,
   time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
+  ...(await filesOf(client, flags)),
 });
 
 export function registerBenchmark(program: Command): void {
-  withExecuteOptions(program.command('benchmark <task> <size>'))
+  withExecuteOptions(program.command('benchmark <task> [size]'))
     .description('measure a task at an input size over ways, so that it can be run with the cache it needs')
+    .option('--event <json>', 'the event: JSON, @FILE or @-; repeat it to measure several sizes', collect)
     .addOption(
       new Option('--profiler <profiler>', 'the instrument; auto takes the best that a node has')
         .choices(['auto', 'resctrl', 'cachegrind', 'wallclock'])
@@ -74,25 +94,40 @@ was known of the task before stays.`;
 interface BenchmarkFlags extends ExecuteFlags {
   readonly profiler: BenchmarkRequest['profiler'];
   readonly executions?: number;
+  readonly event?: readonly string[];
 }
 
-async function benchmark(wanted: string, size: string, flags: BenchmarkFlags): Promise<void> {
-  const inputSize = wholeNumber('SIZE', size);
+async function benchmark(wanted: string, size: string | undefined, flags: BenchmarkFlags): Promise<void> {
+  const inputSize = sizeOf(size, flags);
+  const events = await Promise.all((flags.event ?? []).map((event) => readEvent('--event', event)));
+  if (inputSize !== undefined && events.length > 1)
+    throw new CliError(
+      EXIT.USAGE,
+      'SIZE describes one event: benchmark them separately, or deploy with --size-from',
+    );
   const client = makeClient(flags);
   const task = await findTask(client, wanted);
-  const body = executeBody(task, inputSize, flags);
   const { profiler, executions } = flags;
-  const answer = await carryOut(client, inputSize, { ...body, profiler, executions });
-  const profile = await newestProfile(client, task.task_id, inputSize);
-  show(flags, { ...answer, profile }, ({ message }) => [
-    message,
-    ...(profile === null ? [] : [...plotProfile(profile), ...describeProfile(profile)]),
-  ]);
+  const body = { ...(await executeBody(client, task, inputSize, flags)), profiler, executions };
+  for (const event of events.length === 0 ? [undefined] : events) {
+    const answer = await carryOut(client, inputSize, body, event);
+    const profile = await newestProfile(client, task.task_id, inputSize ?? answer.exec_time.input_size);
+    show(flags, { ...answer, profile }, ({ message }) => [
+      message,
+      ...(profile === null ? [] : [...plotProfile(profile), ...describeProfile(profile)]),
+    ]);
+  }
 }
 
 /** Shows the curve as it grows. An interrupt hangs up, and a benchmark that nobody waits for is cancelled by its node. */
-async function carryOut(client: ApiClient, inputSize: number, body: BenchmarkRequest): Promise<Benchmark> {
-  const { task_id: taskId } = body;
+async function carryOut(
+  client: ApiClient,
+  inputSize: number | undefined,
+  request: BenchmarkRequest,
+  event: string | undefined,
+): Promise<Benchmark> {
+  const { task_id: taskId } = request;
+  const body = encodeJson(writeSubmission(request, event));
   const draw = drawProgress();
   await using _watch = await BenchmarkWatch.begin(client, { taskId, inputSize, draw });
   const interrupted = new AbortController();

@@ -55,7 +55,7 @@ const formatSecond = (at: string): string => `${formatMoment(at)}:${at.slice(17,
 type RunEvent = Extract<Event, { run_id: string }>;
 
 const runOf = ({ purpose, run_id: id, function_name: name }: RunEvent): string =>
-  `${purpose === 'benchmark' ? 'measurement' : 'run'} ${id} of ${name}`;
+  `${purpose === 'benchmark' ? 'measurement' : purpose} ${id} of ${name}`;
 
 /** One that nobody knows any more is told by the end of its id. */
 const nodeOf = ({

@@ -1,14 +1,18 @@
 import type { Command } from 'commander';
 import type { RunRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
-import { makeClient, maxSlowdownOption, raceOption, repeatable, wholeNumber } from '../api-command.ts';
+import { flagOf, makeClient, maxSlowdownOption, raceOption, repeatable } from '../api-command.ts';
+import { encodeJson } from '../api-request.ts';
+import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { findTask, listRuns, nodeNames } from '../lookup.ts';
 import { show, showProgress } from '../output.ts';
+import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd, showResult } from '../run-result.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
-import { type ExecuteFlags, executeBody, withExecuteOptions } from './benchmark.ts';
+import { writeSubmission } from '../submit-batch.ts';
+import { type ExecuteFlags, executeBody, sizeOf, withExecuteOptions } from './benchmark.ts';
 import { followRun } from './watch.ts';
 
 const MORE = `
@@ -23,8 +27,10 @@ second. A task that was never benchmarked, and has no runs to learn from, is run
 only with --unmeasured; "fsched submit" runs it in any case.`;
 
 export function registerRun(program: Command): void {
-  withExecuteOptions(program.command('run <task> <size>'))
+  withExecuteOptions(program.command('run <task> [size]'))
     .description('run a benchmarked task with an input size and wait for its end')
+    .option('--event <json>', 'the event or parameters: JSON, @FILE or @-')
+    .addOption(outputDirOption())
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
@@ -45,25 +51,30 @@ async function onlyRunOf(client: ApiClient, body: RunRequest): Promise<string | 
 /** One that is over so soon takes one request; others are followed. */
 const PREFER = 'respond-async, wait=1';
 
-interface RunFlags extends ExecuteFlags, SecretFlags {
+interface RunFlags extends ExecuteFlags, DeliveryFlags, SecretFlags {
+  readonly event?: string;
   readonly maxSlowdown?: number;
   readonly race?: true;
   readonly unmeasured?: true;
   readonly idempotencyKey?: string;
 }
 
-async function run(wanted: string, size: string, flags: RunFlags): Promise<void> {
-  const inputSize = wholeNumber('SIZE', size);
+async function run(wanted: string, size: string | undefined, flags: RunFlags): Promise<void> {
+  const inputSize = sizeOf(size, flags);
+  const event = await flagOf('--event', flags.event, readEvent);
   const client = makeClient(flags);
   const secrets = await readSecrets(flags);
   const [task, nameOf] = await Promise.all([findTask(client, wanted), nodeNames(client)]);
   const { maxSlowdown: max_slowdown, race, unmeasured } = flags;
   const more = { max_slowdown, secrets, race, unmeasured };
-  const body: RunRequest = { ...executeBody(task, inputSize, flags), ...more };
-  const done = showProgress(() => `running ${task.name} at ${inputSize}`);
+  const body: RunRequest = { ...(await executeBody(client, task, inputSize, flags)), ...more };
+  const done = showProgress(() => `running ${task.name}${inputSize === undefined ? '' : ` at ${inputSize}`}`);
   const key = repeatable(flags.idempotencyKey);
   const ask = (headers = {}) =>
-    client.post('/controller/task/run', { body, headers: { ...key, ...headers } });
+    client.post('/controller/task/run', {
+      body: encodeJson(writeSubmission(body, event)),
+      headers: { ...key, ...headers },
+    });
   const first = await untilInterrupted(ask({ prefer: PREFER }).finally(done), () => onlyRunOf(client, body));
   const isFollowed = 'run_id' in first;
   if (isFollowed) await followRun(first.run_id, flags);
@@ -71,7 +82,7 @@ async function run(wanted: string, size: string, flags: RunFlags): Promise<void>
   const answer = isFollowed ? await ask() : first;
   show(flags, answer, () => []);
   if (!('result' in answer)) {
-    const next = `fsched benchmark ${wanted} ${inputSize}`;
+    const next = `fsched benchmark ${wanted} ${inputSize ?? '--event EVENT'}`;
     throw new CliError(
       EXIT.REFUSED,
       `nothing was run, because nothing is known of the cache that the task needs: "${next}" measures it, and --unmeasured runs it with an equal share, as "fsched submit" does`,
@@ -82,4 +93,5 @@ async function run(wanted: string, size: string, flags: RunFlags): Promise<void>
   const tell = isFollowed ? noteEnd : showResult;
   if (!flags.json) tell(result, mode, nameOf);
   process.exitCode = exitCodeOfRun(result.state);
+  await deliverProducts(client, result, flags);
 }

@@ -116,6 +116,11 @@ function describe(run: RunDetail): readonly Pair[] {
   if (result?.cache_use) pairs.push(...describeCacheUse(result.cache_use));
   if (result?.bandwidth_percent) pairs.push(['bandwidth limit', `${result.bandwidth_percent} %`]);
   if (result?.isolation) pairs.push(['isolation', describeIsolation(result.isolation)]);
+  if (result?.size_guess) pairs.push(['size guessed', result.size_guess.message]);
+  if (result?.value !== undefined || result?.exception)
+    pairs.push([result.exception ? 'stack trace' : 'return value', `fsched watch ${run.run_id}`]);
+  for (const { name, size } of result?.files ?? [])
+    pairs.push(['output file', `${name}, ${formatBytes(size)}`]);
   if (run.error !== null) pairs.push(['error', run.error]);
   return pairs;
 }

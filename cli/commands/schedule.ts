@@ -3,17 +3,20 @@ import type { Schedule, ScheduleRequest } from '../../client/index.ts';
 import { Missed, Overlap } from '../../protocols/schema/schedule.ts';
 import {
   type ApiFlags,
+  durationSeconds,
   flagOf,
   makeClient,
   maxSlowdownOption,
-  parseJson,
   wholeNumber,
   withApiOptions,
   withStaleOption,
 } from '../api-command.ts';
+import { encodeJson } from '../api-request.ts';
+import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { show } from '../output.ts';
+import { writeSubmission } from '../submit-batch.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
 const MORE = `
@@ -33,6 +36,7 @@ export function registerSchedule(program: Command): void {
     .option('--timezone <zone>', 'in which that is meant, such as Europe/Berlin (default: UTC)')
     .option('--input-size <n>', 'input size of its runs')
     .option('--parameters <json>', 'parameters of its runs, as for submit')
+    .option('--time-limit <time>', "time limit of its runs, such as 10m (default: the function's)")
     .addOption(maxSlowdownOption())
     .addOption(
       new Option('--missed <which>', 'missed times that are made up for (default: once)').choices(
@@ -68,6 +72,7 @@ interface AddFlags extends ApiFlags {
   readonly timezone?: string;
   readonly inputSize?: string;
   readonly parameters?: string;
+  readonly timeLimit?: string;
   readonly maxSlowdown?: number;
   readonly missed?: ScheduleRequest['missed'];
   readonly overlap?: ScheduleRequest['overlap'];
@@ -77,19 +82,21 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
   const { cron, timezone, inputSize, parameters, maxSlowdown, missed, overlap } = flags;
   if (inputSize !== undefined && parameters !== undefined)
     throw new CliError(EXIT.USAGE, '--input-size: write it into the parameters, as {"input_size": 1000}');
-  const body: ScheduleRequest = {
+  const request: ScheduleRequest = {
     name,
     function_name: functionName,
     cron,
     timezone,
-    parameters:
-      inputSize === undefined
-        ? flagOf('--parameters', parameters, parseJson)
-        : { input_size: wholeNumber('--input-size', inputSize) },
+    time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
     max_slowdown: maxSlowdown,
     missed,
     overlap,
   };
+  const event =
+    inputSize === undefined
+      ? await flagOf('--parameters', parameters, readEvent)
+      : JSON.stringify({ input_size: wholeNumber('--input-size', inputSize) });
+  const body = encodeJson(writeSubmission(request, event));
   show(flags, await makeClient(flags).post('/schedules', { body }), ({ next_at: next }) => [
     `schedule ${name} is next due at ${next === null ? 'no time' : formatMoment(next)}`,
   ]);
@@ -128,6 +135,9 @@ function describe(schedule: Schedule): readonly string[] {
     ['function', schedule.function_name],
     ['cron', `${schedule.cron} (${schedule.timezone})`],
     ...(parameters === null ? [] : [['parameters', JSON.stringify(parameters)] as const]),
+    ...(schedule.time_limit_seconds === undefined
+      ? []
+      : [['time limit', `${schedule.time_limit_seconds} s`] as const]),
     ['missed', schedule.missed],
     ['overlap', schedule.overlap],
     ['next', nextOf(schedule)],

@@ -14,24 +14,29 @@ import {
   withUrgencyOptions,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
+import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { nodeNames } from '../lookup.ts';
 import { note, print, show, showProgress } from '../output.ts';
+import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
+import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, showResult } from '../run-result.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
 import { arrayOf, readBatch, submitBatch, writeSubmission } from '../submit-batch.ts';
 
 const MORE = `
-PARAMETERS is any JSON value: {"input_size": 250000}, for example. The program
-gets it as it is written, on standard input and in FSCHED_PARAMETERS; above
-100 KiB on standard input only. FSCHED_PARAMETERS_BYTES has its size. The input
-size is what its field input_size says, else the length of the JSON in bytes: a
-number alone is no size. To run a task with just a size, see fsched run --help.
-A function that was never benchmarked gets an equal share of a cache.`;
+PARAMETERS is JSON, @FILE or @-. A handler receives it as its event. A plain
+program gets it as written on standard input and, up to 100 KiB, in
+FSCHED_PARAMETERS. The input size is the field that the function names with
+--size-from, else the field input_size. Without either, the size is guessed (the
+length of the JSON) and the run gets an equal share of the cache, as does a
+function that was never benchmarked.`;
 
 export function registerSubmit(program: Command): void {
-  withUrgencyOptions(withApiOptions(program.command('submit <function> [parameters]'), { patient: true }))
+  withUrgencyOptions(
+    withApiOptions(withFileOptions(program.command('submit <function> [parameters]')), { patient: true }),
+  )
     .description('hand in a run of a function with parameters (JSON); prints the id of the run')
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
@@ -39,12 +44,13 @@ export function registerSubmit(program: Command): void {
     .option('--batch <file>', 'a run for each line, which is its PARAMETERS (-: standard input)')
     .option('--array <range>', 'a run for each number of FIRST-LAST[:STEP], as array_index in PARAMETERS')
     .option('--wait <time>', 'wait this long for its end and show the result, such as 60s')
+    .addOption(outputDirOption())
     .option('--idempotency-key <key>', 'the same key again gets the same run')
     .addHelpText('after', MORE)
     .action(submit);
 }
 
-interface SubmitFlags extends ApiFlags, SecretFlags, UrgencyFlags {
+interface SubmitFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags, UrgencyFlags {
   readonly maxSlowdown?: number;
   readonly race?: true;
   readonly batch?: string;
@@ -53,8 +59,13 @@ interface SubmitFlags extends ApiFlags, SecretFlags, UrgencyFlags {
   readonly idempotencyKey?: string;
 }
 
-async function submit(name: string, parameters: string | undefined, flags: SubmitFlags): Promise<void> {
-  if (parameters !== undefined) checkParameters(parameters);
+async function submit(name: string, written: string | undefined, flags: SubmitFlags): Promise<void> {
+  const parameters = await flagOf('PARAMETERS', written, readEvent);
+  if (flags.outputDir !== undefined && flags.wait === undefined)
+    throw new CliError(
+      EXIT.USAGE,
+      '--output-dir needs --wait; "fsched files get RUN" downloads outputs later',
+    );
   if ((flags.batch ?? flags.array) !== undefined) return submitAll(name, parameters, flags);
   const own = await requestOf(name, flags);
   const waitSeconds = flagOf('--wait', flags.wait, durationSeconds);
@@ -72,7 +83,7 @@ async function submit(name: string, parameters: string | undefined, flags: Submi
     show(flags, answer, () => []);
     if (!flags.json) showResult(answer.result, answer.mode, await nodeNames(client));
     process.exitCode = exitCodeOfRun(answer.state);
-    return;
+    return deliverProducts(client, answer.result, flags);
   }
   show(flags, answer, ({ run_id: id }) => [id]);
   if (waitSeconds === undefined) return;
@@ -87,6 +98,7 @@ const requestOf = async (name: string, flags: SubmitFlags): Promise<Submission> 
   race: flags.race,
   secrets: await readSecrets(flags),
   ...urgencyOf(flags),
+  ...(await filesOf(makeClient(flags), flags)),
 });
 
 async function submitAll(name: string, parameters: string | undefined, flags: SubmitFlags): Promise<void> {
@@ -104,14 +116,4 @@ async function submitAll(name: string, parameters: string | undefined, flags: Su
     else print(ids);
   }
   if (flags.json) show(flags, { run_ids: all }, () => []);
-}
-
-function checkParameters(text: string): void {
-  try {
-    JSON.parse(text);
-  } catch (cause) {
-    throw new CliError(EXIT.USAGE, `PARAMETERS: write JSON such as '{"input_size": 1000}', not ${text}`, {
-      cause,
-    });
-  }
 }

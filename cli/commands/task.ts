@@ -1,11 +1,9 @@
-import { constants, openAsBlob } from 'node:fs';
-import { access, stat } from 'node:fs/promises';
+import { openAsBlob } from 'node:fs';
 import { basename } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Task, TaskDetail } from '../../client/index.ts';
 import { expected, isValid } from '../../protocols/schema/check.ts';
-import { MaxRunning, VARIABLE_RULE, Variable } from '../../protocols/schema/task.ts';
+import { MaxRunning } from '../../protocols/schema/task.ts';
 import type { ApiClient } from '../api-client.ts';
 import {
   type ApiFlags,
@@ -21,17 +19,24 @@ import { makeForm } from '../api-request.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge, formatBytes } from '../format.ts';
+import {
+  describeFunction,
+  type SettingsFlags,
+  settingsOf,
+  withSettingsOptions,
+} from '../function-settings.ts';
 import { findTask, firstTasks, tellMore } from '../lookup.ts';
-import { show, showProgress } from '../output.ts';
+import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '../table.ts';
+import { checkReadable, throughElections } from '../upload.ts';
 
 export function registerTask(program: Command): void {
   const task = program
     .command('task')
     .description('upload, list, show or delete tasks: files that can be run');
-  withNeedsOptions(withApiOptions(task.command('upload <file>'), { patient: true }))
+  withSettingsOptions(withNeedsOptions(withApiOptions(task.command('upload <file>'), { patient: true })))
     .description('upload a file; prints the id of the new task')
     .option('--name <name>', "function name for submit (default: the file's name without extension)")
     .option('--command <command>', "how to start it (default: by the file's extension or #! line)")
@@ -39,7 +44,6 @@ export function registerTask(program: Command): void {
       '--entry <path>',
       'unpack the file (.tar, .tar.gz, .tgz, .zip) for each run, and start this of it',
     )
-    .option('--env <name=value>', 'a variable for its runs, which all may see; may be repeated', takeVariable)
     .option('--warm <n>', 'interpreters that stand ready for its next runs on each node (default: 0)')
     .option('--max-running <n>', 'runs of its function at a time, in the whole cluster (default: as before)')
     .addOption(secretOption())
@@ -60,24 +64,12 @@ export function registerTask(program: Command): void {
     .action(deleteTask);
 }
 
-interface UploadFlags extends ApiFlags, NeedsFlags, SecretFlags {
+interface UploadFlags extends ApiFlags, NeedsFlags, SecretFlags, SettingsFlags {
   readonly name?: string;
   readonly command?: string;
   readonly entry?: string;
-  readonly env?: Readonly<Record<string, string>>;
   readonly warm?: string;
   readonly maxRunning?: string;
-}
-
-function takeVariable(
-  written: string,
-  before: Readonly<Record<string, string>> = {},
-): Readonly<Record<string, string>> {
-  const at = written.indexOf('=');
-  const variable = { name: written.slice(0, at), value: written.slice(at + 1) };
-  if (at < 1 || !isValid(Variable, variable))
-    throw new CliError(EXIT.USAGE, `--env: write NAME=VALUE; a name has ${VARIABLE_RULE}`);
-  return { ...before, [variable.name]: variable.value };
 }
 
 async function upload(file: string, flags: UploadFlags): Promise<void> {
@@ -85,9 +77,11 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   await checkReadable(file);
   const content = await openAsBlob(file);
   const secrets = await readSecrets(flags);
-  const { name, command, entry, env: environment, warm, maxRunning: max_running } = flags;
+  const { name, command, entry, warm, maxRunning: max_running } = flags;
+  const { environment, ...given } = settingsOf(flags);
+  const settings = Object.values(given).some((value) => value !== undefined) ? given : undefined;
   const form = await makeForm(
-    { name, command, entry, environment, warm, max_running, secrets, ...needsOf(flags) },
+    { name, command, entry, environment, warm, max_running, secrets, settings, ...needsOf(flags) },
     basename(file),
     content,
   );
@@ -95,35 +89,8 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   const send = () => client.post('/controller/task/new', { body: form });
   // One with secrets is a new task each time, and it may have come to the tables all the same.
   const answer = await (secrets === undefined ? throughElections(send) : send()).finally(done);
+  for (const warning of answer.warnings ?? []) note(`warning: ${warning}`);
   show(flags, answer, ({ task_id: id }) => [id]);
-}
-
-const ELECTION_MS = 15_000;
-const PAUSE_MS = 1_000;
-
-/** A node can't hand an upload on to the next master as it does with other requests: it no longer has the file. */
-async function throughElections<T>(send: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + ELECTION_MS;
-  for (;;) {
-    try {
-      return await send();
-    } catch (error) {
-      const { code } = error as { readonly code?: unknown };
-      if ((code !== 'NO_MASTER' && code !== 'UNAVAILABLE') || performance.now() > endMs) throw error;
-      await delay(PAUSE_MS);
-    }
-  }
-}
-
-/** The blob of a file says only that it can't be read, and not why. */
-async function checkReadable(file: string): Promise<void> {
-  const refuse = (cause: unknown): never => {
-    throw CliError.because(EXIT.USAGE, "the file can't be read", cause);
-  };
-  // Before it is opened: a FIFO would wait for somebody who writes.
-  if (!(await stat(file).catch(refuse)).isFile())
-    throw new CliError(EXIT.USAGE, `${file} is no file: give the path of one program file`);
-  await access(file, constants.R_OK).catch(refuse);
 }
 
 const COLUMNS: readonly Column<Task>[] = [
@@ -186,11 +153,14 @@ const describe = (task: TaskDetail): readonly string[] => [
     ['file', `${task.file_name}, ${formatBytes(task.size)}`],
     ['sha256', task.sha256],
     ['command', task.command ?? 'none: give --command when you run it'],
-    ...(task.entry === null ? [] : [['starts', `${task.entry} of the archive`] as const]),
+    ...(task.entry === null || task.deployment?.handler
+      ? []
+      : [['starts', `${task.entry} of the archive`] as const]),
     ...Object.entries(task.environment).map(([name, value]) => ['variable', `${name}=${value}`] as const),
     ...(task.secrets.length === 0 ? [] : [['secrets', task.secrets.join(', ')] as const]),
     ...(task.warm === 0 ? [] : [['stand ready', `${task.warm} on each node that ran it lately`] as const]),
     ...(task.max_running === null ? [] : [['at most', saysLimit(task)] as const]),
+    ...describeFunction(task),
     ...describeNeeds(task),
     ['created', task.created_at],
   ]),

@@ -7,6 +7,7 @@ import { CliError } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { findRun, nodeNames } from '../lookup.ts';
 import { note, show } from '../output.ts';
+import { deliverProducts } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd } from '../run-result.ts';
 import { untilInterrupted } from '../signals.ts';
 import { copyOutput, MENDS } from './logs.ts';
@@ -35,17 +36,27 @@ async function watch(wanted: string, flags: ApiFlags): Promise<void> {
   if (run.result !== null) noteEnd(run.result, run.mode, await nodeNames(client));
   else note(`run ${id} ${run.state}${run.error === null ? '' : `: ${run.error}`}`);
   process.exitCode = exitCodeOfRun(run.state);
+  if (run.result !== null) await deliverProducts(client, run.result, flags);
 }
 
 /** Tells what becomes of a run and, without --json, passes on what it writes. The run as it is at its end. */
-export async function followRun(id: string, flags: ApiFlags): Promise<RunDetail> {
+export async function followRun(
+  id: string,
+  flags: ApiFlags,
+  stdout: NodeJS.WriteStream = process.stdout,
+): Promise<RunDetail> {
   const patient = makeClient(flags);
   const client = makeClient({ ...flags, timeout: flags.timeout ?? QUERY_TIMEOUT });
   const failed = new AbortController();
   const copied = flags.json
     ? []
     : (['stdout', 'stderr'] as const).map((stream) =>
-        copyOutput(patient, id, { stream, follow: true }, { to: process[stream], signal: failed.signal }),
+        copyOutput(
+          patient,
+          id,
+          { stream, follow: true },
+          { to: stream === 'stdout' ? stdout : process.stderr, signal: failed.signal },
+        ),
       );
   const followed = Promise.all([tellStates(client, id), ...copied]);
   // Where the run can't be asked after any more, its output is no longer waited for.

@@ -1,0 +1,144 @@
+import { rmSync } from 'node:fs';
+import { mkdtemp, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join, resolve } from 'node:path';
+import type { Command } from 'commander';
+import type { Deployment, DeployRequest } from '../../client/index.ts';
+import type { ApiClient } from '../api-client.ts';
+import {
+  type ApiFlags,
+  flagOf,
+  makeClient,
+  type NeedsFlags,
+  needsOf,
+  repeatable,
+  wholeNumber,
+  withApiOptions,
+  withNeedsOptions,
+} from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+import { formatBytes, plural } from '../format.ts';
+import { type SettingsFlags, settingsOf, withSettingsOptions } from '../function-settings.ts';
+import { note, show, showProgress } from '../output.ts';
+import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
+import { onInterrupt } from '../signals.ts';
+import { throughElections, uploadFile } from '../upload.ts';
+
+const MORE = `
+PATH is a file, a directory or an archive (.zip, .tar, .tar.gz, .tgz). Files
+that match .fschedignore are left out of a directory. Options override
+fsched.json. Dependencies come from requirements.txt, pyproject.toml, PEP 723
+metadata or package.json. If the build fails, the previous version stays live.
+
+Examples:
+  fsched deploy ./thumbnail --size-from width
+  fsched deploy ./api.zip --handler src/app.lambda_handler
+  fsched deploy ./wordcount --args '{size} {input.data}'`;
+
+export function registerDeploy(program: Command): void {
+  const command = program
+    .command('deploy <path>')
+    .description('deploy a handler or program with its dependencies; prints NAME@VERSION')
+    .option('--name <name>', 'function name (default: the name of PATH)')
+    .option('--handler <handler>', 'MODULE.FUNCTION, such as app.handler (default: detected)')
+    .option('--entry <path>', 'start this file as a plain program')
+    .option('--command <command>', 'command that starts a plain program')
+    .option('--upgrade', 'resolve the dependencies again, to get newer versions')
+    .option('--max-running <n>', 'concurrency limit in the cluster (default: unchanged)')
+    .addOption(secretOption());
+  withApiOptions(withNeedsOptions(withSettingsOptions(command)), { patient: true })
+    .addHelpText('after', MORE)
+    .action(deploy);
+}
+
+interface DeployFlags extends ApiFlags, NeedsFlags, SecretFlags, SettingsFlags {
+  readonly name?: string;
+  readonly handler?: string;
+  readonly entry?: string;
+  readonly command?: string;
+  readonly upgrade?: true;
+  readonly maxRunning?: string;
+}
+
+async function deploy(path: string, flags: DeployFlags): Promise<void> {
+  const client = makeClient(flags);
+  const { name, handler, command, upgrade } = flags;
+  const fields = {
+    ...{ name, handler, command, upgrade },
+    ...settingsOf(flags),
+    ...needsOf(flags),
+    entry: flags.entry?.replace(/^\.\//, ''),
+    max_running: flagOf('--max-running', flags.maxRunning, wholeNumber),
+    secrets: await readSecrets(flags),
+  };
+  const report = flags.json ? () => {} : note;
+  let state = 'nothing was deployed';
+  const forget = onInterrupt(() => {
+    note(`interrupted; ${state}`);
+    process.exit(EXIT.INTERRUPTED);
+  });
+  try {
+    const file = await bundleOf(path, report);
+    const { sha256 } = await uploadFile(client, file);
+    state = 'the deployment continues on the cluster; "fsched cancel RUN" stops its build';
+    const deployed = await awaitDeployment(client, { ...fields, sha256, file_name: basename(file) }, report);
+    for (const line of summarize(deployed)) report(line);
+    show(flags, deployed, (task) => [`${task.name}@${task.version}`]);
+  } finally {
+    forget();
+  }
+}
+
+/** The file to upload: `path` itself, or a temporary archive of the directory. */
+async function bundleOf(path: string, report: (line: string) => void): Promise<string> {
+  if (!(await stat(path).catch(() => null))?.isDirectory()) return path;
+  const { packDirectory } = await import('../../node/bundle/pack.ts');
+  const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
+  process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
+  const archive = join(scratch, `${basename(resolve(path))}.tar.gz`);
+  const packed = await packDirectory(path, archive).finally(showProgress(() => `packing ${path}`));
+  if (!packed.ok) throw new CliError(EXIT.USAGE, packed.error);
+  report(`packed ${plural(packed.value.files, 'file')} (${formatBytes(packed.value.bytes)})`);
+  return archive;
+}
+
+const STAGES = {
+  inspect: 'unpacking',
+  resolve: 'resolving dependencies',
+  install: 'installing dependencies',
+} as const;
+
+async function awaitDeployment(
+  client: ApiClient,
+  body: DeployRequest,
+  report: (line: string) => void,
+): Promise<Deployment> {
+  const headers = { ...repeatable(), prefer: 'respond-async, wait=1' };
+  let shown: string | null = null;
+  let done = showProgress(() => STAGES.inspect);
+  try {
+    for (;;) {
+      const answer = await throughElections(() => client.post('/functions', { body, headers }));
+      if (!('stage' in answer)) return answer;
+      if (answer.run_id === null || answer.run_id === shown) continue;
+      shown = answer.run_id;
+      done();
+      report(`${STAGES[answer.stage]}; "fsched watch ${shown}" shows the output`);
+      done = showProgress(() => STAGES[answer.stage]);
+    }
+  } finally {
+    done();
+  }
+}
+
+function summarize({ deployment, entry, created, build, warnings }: Deployment): readonly string[] {
+  const handler = deployment?.handler;
+  const facts = [
+    handler ? `handler ${handler.name} in ${handler.file}` : `plain program ${entry}`,
+    ...(build === 'none' ? [] : [`dependencies ${build}`]),
+  ];
+  return [
+    `${created ? 'deployed' : 'unchanged'}: ${facts.join(', ')}`,
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ];
+}

@@ -1,0 +1,79 @@
+import type { Command } from 'commander';
+import {
+  type ApiFlags,
+  durationSeconds,
+  flagOf,
+  makeClient,
+  maxSlowdownOption,
+  repeatable,
+  withApiOptions,
+} from '../api-command.ts';
+import { encodeJson } from '../api-request.ts';
+import { readEvent } from '../event.ts';
+import { findTask, nodeNames } from '../lookup.ts';
+import { show } from '../output.ts';
+import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
+import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
+import { exitCodeOfRun, noteEnd, showResult } from '../run-result.ts';
+import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
+import { untilInterrupted } from '../signals.ts';
+import { writeSubmission } from '../submit-batch.ts';
+import { followRun } from './watch.ts';
+
+const MORE = `
+EVENT is JSON, @FILE, or @- for standard input. The handler's return value goes
+to standard output and its logs to standard error. For a plain program, its own
+standard output is the result. The call is a durable run: it survives a
+failover and executes at least once. Exits with 1 if the function fails, and
+with 7 at its time limit.
+
+Examples:
+  fsched invoke hello '{"name": "world"}'
+  fsched invoke thumbnail '{"width": 200}' --input image=a.jpg --output-dir .`;
+
+export function registerInvoke(program: Command): void {
+  const command = withFileOptions(program.command('invoke <function> [event]'))
+    .description('call a function with a JSON event and print its return value')
+    .addOption(outputDirOption())
+    .addOption(maxSlowdownOption())
+    .addOption(secretOption())
+    .option('--time-limit <time>', "time limit, such as 90s (default: the function's)")
+    .option('--idempotency-key <key>', 'repeating the key returns the same run');
+  withApiOptions(command, { patient: true }).addHelpText('after', MORE).action(invoke);
+}
+
+interface InvokeFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags {
+  readonly maxSlowdown?: number;
+  readonly timeLimit?: string;
+  readonly idempotencyKey?: string;
+}
+
+async function invoke(name: string, written: string | undefined, flags: InvokeFlags): Promise<void> {
+  const event = await flagOf('EVENT', written, readEvent);
+  const timeLimit = flagOf('--time-limit', flags.timeLimit, durationSeconds);
+  const client = makeClient(flags);
+  const [task, nameOf] = await Promise.all([findTask(client, name), nodeNames(client)]);
+  const submission = {
+    function_name: name,
+    max_slowdown: flags.maxSlowdown,
+    time_limit_seconds: timeLimit,
+    secrets: await readSecrets(flags),
+    ...(await filesOf(client, flags)),
+  };
+  const request = {
+    body: encodeJson(writeSubmission(submission, event)),
+    headers: repeatable(flags.idempotencyKey),
+  };
+  const first = await untilInterrupted(
+    client.post('/submit', { ...request, query: { wait: 1 } }),
+    async () => (await client.post('/submit', request)).run_id,
+  );
+  const stdout = task.deployment?.handler ? process.stderr : process.stdout;
+  const run = 'result' in first ? first : await followRun(first.run_id, flags, stdout);
+  show(flags, run, () => []);
+  process.exitCode = exitCodeOfRun(run.state);
+  if (run.result === null) return;
+  if (!flags.json && run === first) showResult(run.result, run.mode, nameOf, stdout);
+  else if (!flags.json) noteEnd(run.result, run.mode, nameOf);
+  await deliverProducts(client, run.result, flags);
+}

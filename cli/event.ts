@@ -1,0 +1,36 @@
+/** Reads an event from the command line: JSON, `@FILE`, or `@-` for standard input. */
+import { createReadStream } from 'node:fs';
+import { readJsonText } from '../node/json-text.ts';
+import { MAX_PARAMETERS_BYTES } from '../protocols/schema/fields.ts';
+import { CliError, EXIT } from './exit-codes.ts';
+
+/** The JSON text as it was written. @param label names the argument in errors */
+export async function readEvent(label: string, written: string): Promise<string> {
+  const path = written.startsWith('@') ? written.slice(1) : null;
+  const text = readJsonText(path === null ? Buffer.from(written) : await readBounded(label, path));
+  if (text.ok) return text.value;
+  const problem =
+    path === null
+      ? `write JSON such as '{"input_size": 1000}', or @FILE, not ${written}`
+      : `${path} ${text.error}`;
+  throw new CliError(EXIT.USAGE, `${label}: ${problem}`);
+}
+
+async function readBounded(label: string, path: string): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {
+      chunks.push(chunk);
+      size += chunk.length;
+      // UTF-16 takes twice the bytes. The node applies the exact limit.
+      if (size > 2 * MAX_PARAMETERS_BYTES)
+        throw new Error(
+          `an event is limited to ${MAX_PARAMETERS_BYTES / 1024} KiB; pass larger data with --input`,
+        );
+    }
+  } catch (cause) {
+    throw CliError.because(EXIT.USAGE, `${label}: ${path} cannot be used`, cause);
+  }
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,35 @@
+/** Hands the user what a finished run produced besides its logs: the return value and the output files. */
+import { Option } from 'commander';
+import type { Result } from '../client/index.ts';
+import { printableJson } from '../protocols/schema/text.ts';
+import type { ApiClient } from './api-client.ts';
+import { downloadFiles } from './download.ts';
+import { plural } from './format.ts';
+import { note } from './output.ts';
+
+export interface DeliveryFlags {
+  readonly json?: boolean;
+  readonly outputDir?: string;
+}
+
+export const outputDirOption = (): Option =>
+  new Option('--output-dir <dir>', 'download the output files into this directory');
+
+export async function deliverProducts(
+  client: ApiClient,
+  result: Result,
+  { json, outputDir }: DeliveryFlags,
+): Promise<void> {
+  const { id, value, files = [] } = result;
+  if (value !== undefined && !json) {
+    // Parsing the result has rounded any integer above 2^53, so print the stored text.
+    const text = await client.text('/runs/{run_id}/value', { path: { run_id: id } });
+    process.stdout.write(`${process.stdout.isTTY ? printableJson(text) : text}\n`);
+  }
+  if (outputDir !== undefined) {
+    if (result.files === undefined) note('the run declared no output files: name them with --output');
+    await downloadFiles(client, id, files, outputDir);
+  } else if (files.length > 0 && !json) {
+    note(`${plural(files.length, 'output file')}; download with "fsched files get ${id}"`);
+  }
+}

@@ -1,0 +1,52 @@
+/** Sends local files to the cluster. */
+import { constants, openAsBlob } from 'node:fs';
+import { access, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { UploadedFile } from '../client/index.ts';
+import type { ApiClient } from './api-client.ts';
+import { Encoded } from './api-request.ts';
+import { CliError, EXIT } from './exit-codes.ts';
+import { formatBytes } from './format.ts';
+import { showProgress } from './output.ts';
+
+export async function uploadFile(client: ApiClient, path: string): Promise<UploadedFile> {
+  await checkReadable(path);
+  const body = new Encoded(await openAsBlob(path), 'application/octet-stream');
+  // Node reports the size of a file-backed Blob modulo 4 GiB, which would truncate the upload.
+  if (body.size !== (await stat(path)).size)
+    throw new CliError(
+      EXIT.USAGE,
+      `${path} is still changing, or has 4 GiB or more: upload larger files with POST /files`,
+    );
+  const done = showProgress(() => `uploading ${basename(path)} (${formatBytes(body.size)})`);
+  return throughElections(() => client.post('/files', { body })).finally(done);
+}
+
+const ELECTION_MS = 15_000;
+const PAUSE_MS = 1_000;
+
+/** A node can't hand an upload on to the next master as it does with other requests: it no longer has the file. */
+export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + ELECTION_MS;
+  for (;;) {
+    try {
+      return await send();
+    } catch (error) {
+      const { code } = error as { readonly code?: unknown };
+      if ((code !== 'NO_MASTER' && code !== 'UNAVAILABLE') || performance.now() > endMs) throw error;
+      await delay(PAUSE_MS);
+    }
+  }
+}
+
+/** The blob of a file says only that it can't be read, and not why. */
+export async function checkReadable(file: string): Promise<void> {
+  const refuse = (cause: unknown): never => {
+    throw CliError.because(EXIT.USAGE, "the file can't be read", cause);
+  };
+  // Before it is opened: a FIFO would wait for somebody who writes.
+  if (!(await stat(file).catch(refuse)).isFile())
+    throw new CliError(EXIT.USAGE, `${file} is no file: give the path of one regular file`);
+  await access(file, constants.R_OK).catch(refuse);
+}
