@@ -107,7 +107,7 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
   return finding('limits', 'missing', message);
 }
 
-function checkNetwork({ sandboxNetwork, allowNetwork, allowDial }: NodeConfig): Finding {
+function checkNetwork({ sandboxNetwork, allowNetwork, allowDial, builds }: NodeConfig): Finding {
   const what = 'network';
   if (sandboxNetwork)
     return finding(
@@ -125,5 +125,10 @@ function checkNetwork({ sandboxNetwork, allowNetwork, allowDial }: NodeConfig): 
     const message = `callers and members may send this node to ${allowDial.join(', ')}: leave out --allow-dial unless members or webhooks are there`;
     return finding(what, 'missing', message);
   }
-  return finding(what, 'ok', 'programs in the sandbox have none, and nobody sends the node elsewhere');
+  const exception = builds ? '; dependency builds have network access unless --builds is off' : '';
+  return finding(
+    what,
+    'ok',
+    `programs in the sandbox have none, and nobody sends the node elsewhere${exception}`,
+  );
 }

@@ -1,4 +1,5 @@
 /** Examines this machine: what a node with this configuration would find here. Changes nothing that stays. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import type { NativeLauncher } from '../launcher/native-launcher.ts';
 import { openLauncher } from '../launcher/open-launcher.ts';
 import { detectResctrl } from '../llc/resctrl/detect.ts';
 import type { Clock } from '../ports.ts';
+import { findRuntimes } from '../runtimes/installed.ts';
 import { resolveProgram } from '../worker/command.ts';
 import { canMeasure } from '../worker/disk-usage.ts';
 import { detectExecChain } from '../worker/exec-chain.ts';
@@ -67,6 +69,7 @@ async function examineWith(
 ): Promise<readonly Finding[]> {
   const found = await Promise.all([
     checkNode(),
+    checkPython(searchPath),
     checkTools(searchPath, launcher !== null),
     checkCgroups(),
     checkIsolation(config, searchPath, clock, launcher),
@@ -90,6 +93,13 @@ function checkNode(): Finding {
   return Number(version.split('.')[0]) >= OLDEST_NODE
     ? finding('node', 'ok', version)
     : finding('node', 'failed', `${version} is too old: install Node ${OLDEST_NODE} or newer`);
+}
+
+async function checkPython(searchPath: string): Promise<Finding> {
+  const { python } = await findRuntimes({ searchPath });
+  return python === undefined
+    ? finding('python', 'missing', 'Python handlers cannot run on this node: install a current python3')
+    : finding('python', 'ok', `${python.executable} (${python.platform})`);
 }
 
 /** What each is for, where it isn't. */

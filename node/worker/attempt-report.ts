@@ -84,7 +84,8 @@ function judge(
   }
   const { exitStatus, signal, killed, outOfMemoryAtBytes, overDisk, isNoExec } = ending.end;
   const { exception, problem } = ending.end.collected ?? {};
-  const isIncomplete = problem !== undefined && (killed || cause === 'cancelled');
+  // A stop that arrives after the exit still aborts the collection.
+  const isIncomplete = problem !== undefined && (killed || cause !== null);
   // A program that ended by itself just before it would have been killed has its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
     if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch.timeLimitMs) };

@@ -35,6 +35,8 @@ export class FakeProgram implements LaunchedProcess {
   readonly order: LaunchOrder;
   readonly ended: Promise<ProcessEnd>;
   readonly kill: AbortSignal;
+  readonly #exit = Promise.withResolvers<void>();
+  readonly exited = this.#exit.promise;
   readonly #end = Promise.withResolvers<ProcessEnd>();
 
   constructor(order: LaunchOrder, kill: AbortSignal) {
@@ -49,7 +51,13 @@ export class FakeProgram implements LaunchedProcess {
     return Buffer.from(stream === 'stdout' ? 'so far' : '').subarray(offset);
   }
 
+  /** The process exits, and its outputs are being collected until `finish`. */
+  exit(): void {
+    this.#exit.resolve();
+  }
+
   finish(end: Partial<ProcessEnd> = {}): void {
+    this.exit();
     this.#end.resolve({
       exitStatus: 0,
       signal: null,

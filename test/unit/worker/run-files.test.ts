@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UNLIMITED } from '../../../node/worker/isolation/types.ts';
 import { UntrustedEntry } from '../../../node/worker/workspace/untrusted-entry.ts';
+import { settled } from '../../support/fake-clock.ts';
 import { NO_SANDBOX } from '../isolation/machine.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
+import { WorkerBench } from './worker-bench.ts';
 
 const MIB = 1024 ** 2;
 const isolation = NO_SANDBOX ? {} : sandboxed();
@@ -84,4 +86,15 @@ test('a run is cancelled while its input is being fetched', async () => {
   node.bench.worker.cancel(runId, 1);
   assert.equal((await node.bench.reported(runId)).state, 'cancelled');
   await node.bench.assertNothingLeft(runId);
+});
+
+test('collecting outputs does not count against the time limit', async () => {
+  await using bench = await WorkerBench.create();
+  await bench.dispatch({ timeLimitMs: 1000 });
+  bench.launcher.last.exit();
+  await settled();
+  await bench.clock.advance(2000);
+  bench.launcher.last.finish();
+  await settled();
+  assert.equal(bench.reports[0]?.state, 'succeeded');
 });
