@@ -425,6 +425,7 @@ async function startParts(
       allowedHosts: config.allowedHost,
       rateLimit: config.rateLimit,
       maxUploadBytes: config.maxUploadBytes,
+      maxFileBytes: config.maxFileBytes,
     },
     {
       ...{ ...ports, ...traces, backend, logger: log('rest') },
