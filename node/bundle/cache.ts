@@ -158,7 +158,7 @@ export class BundleCache implements Bundles {
     const { maxBytes } = this.#options;
     if (bytes > maxBytes)
       throw new Error(
-        `it is larger than the bundle cache of this node (${formatBytes(maxBytes)}): raise that limit`,
+        `it is larger than the bundle cache of this node (${formatBytes(maxBytes)}): raise --bundle-cache-bytes`,
       );
     this.#bytes += bytes - slot.bytes;
     slot.bytes = bytes;

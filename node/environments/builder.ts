@@ -97,7 +97,7 @@ function configureNpm(
 ): BuildJob['installer'] {
   if (npm === null)
     throw new DependencyError(
-      'npm is not on the PATH of this node: install it and restart the node, or deploy the function with its node_modules',
+      'npm is not on the PATH of this node: install it, or deploy the function with its node_modules',
     );
   const directory = join(npm, '../..');
   addNpmSettings(settings, directory);

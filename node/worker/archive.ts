@@ -11,8 +11,10 @@ import { resolveLinks } from '../bundle/paths.ts';
 import type { Owner } from './work-directory.ts';
 
 const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };
-/** Of the file that is started: a `#!` line is in it. */
-const HEAD_BYTES = 512;
+/** This much of the file that is started is searched for a `#!` line and for handlers. */
+const HEAD_BYTES = 256 * 1024;
+/** A link can lead to any file, so the head of each is kept, but only enough for a `#!` line. */
+const LINKED_HEAD_BYTES = 512;
 
 export const isArchive = (fileName: string): boolean => formatOf(fileName) !== null;
 
@@ -57,17 +59,17 @@ export async function unpack(order: UnpackOrder): Promise<Outcome<Unpacked, stri
 
 async function unpackEntries(order: UnpackOrder): Promise<Unpacked> {
   const { directory, owner, check } = order;
-  // A later link can make any file the one that is started.
   const heads = new Map<string, Uint8Array | undefined>();
   const links = new Map<string, string>();
   const created: string[] = [];
   let bytes = 0;
   async function* observed({ path, content }: FileEntry): AsyncGenerator<Uint8Array> {
+    const limit = path === order.entry ? HEAD_BYTES : LINKED_HEAD_BYTES;
     let head = Buffer.alloc(0);
     for await (const chunk of content) {
       check();
       bytes += chunk.length;
-      if (head.length < HEAD_BYTES) head = Buffer.concat([head, chunk.subarray(0, HEAD_BYTES - head.length)]);
+      if (head.length < limit) head = Buffer.concat([head, chunk.subarray(0, limit - head.length)]);
       yield chunk;
     }
     heads.set(path, head);

@@ -10,6 +10,9 @@ export interface PythonDeclaration extends PythonProject {
   readonly directory: string;
 }
 
+/** The directories that `runtimes/python/fsched_loader.py` puts on the import path. */
+const VENDOR_DIRECTORIES = ['.', 'vendor', 'package', '.python_packages/lib/site-packages'];
+
 /** Inline metadata wins. Otherwise the directory nearest to `entry` that declares a package decides. */
 export async function readPythonDeclaration(
   inputs: BuildInputs,
@@ -54,12 +57,13 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
   return { source, variants };
 }
 
-/** Recognizes the result of `pip install --target .`. A requirement with a marker may be absent. */
+/** Recognizes the result of `pip install --target`. A requirement with a marker may be absent. */
 function isVendored(project: PythonProject, paths: readonly string[], entry: string): boolean {
   const vendored = new Map<string, string>();
   for (const path of paths.filter((path) => path.endsWith('.dist-info/METADATA'))) {
     const [name = '', version = ''] = basename(dirname(path), '.dist-info').split('-');
-    if (['.', dirname(entry)].includes(dirname(dirname(path)))) vendored.set(normalizeName(name), version);
+    if ([...VENDOR_DIRECTORIES, dirname(entry)].includes(dirname(dirname(path))))
+      vendored.set(normalizeName(name), version);
   }
   const variants = Object.values(project.variants);
   return (

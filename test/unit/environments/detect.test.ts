@@ -30,6 +30,7 @@ describe('detecting dependencies', () => {
       {},
       pip('# none\n--no-index\n'),
       { 'pyproject.toml': '[tool.ruff]' },
+      { ...PROJECT, 'vendor/a-1.dist-info/METADATA': '' },
       { ...pip('My.Lib~=1.2\ncolorama; os_name == "nt"'), 'my_lib-1.4.dist-info/METADATA': '' },
       npm({ devDependencies: { a: '1' } }),
       {

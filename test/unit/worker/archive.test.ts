@@ -86,6 +86,11 @@ describe('an archive', () => {
     assert.deepEqual([started.mtime, started.nlink, started.mode & 0o777], [mtime, 2, 0o700]);
   });
 
+  test('gives the first 256 KiB of the file that is started', async () => {
+    const done = await unpack(await order(storedZip({ 'src/main.py': 'x'.repeat(300_000) }), 'a.zip'));
+    assert.equal(done.ok && done.value.head.length, 256 * 1024);
+  });
+
   test('puts nothing outside, makes no device, and has each name once', async () => {
     const outside = join(folder, 'outside');
     const main = file('src/main.py', 'x');
