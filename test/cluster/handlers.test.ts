@@ -1,0 +1,151 @@
+/** Deployed handlers through the CLI, REST and the typed client, by way of a node that forwards to the master. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { createFschedClient } from '../../client/index.ts';
+import { storedZip } from '../builders/archives.ts';
+import { TestCluster } from '../support/daemon-process.ts';
+import { eventually } from '../support/eventually.ts';
+import { FunctionUser } from '../support/function-user.ts';
+
+const cluster = await TestCluster.of(2);
+const node = await cluster.follower();
+const user = new FunctionUser(node);
+after(async () => {
+  user[Symbol.dispose]();
+  await cluster[Symbol.asyncDispose]();
+});
+
+const ECHO = 'def handler(event):\n    print("a log line")\n    return event\n';
+const QUICK = ['--profiler', 'wallclock', '--executions', '2'];
+
+async function deploy(file: string, source: string, ...flags: string[]) {
+  user.write({ [file]: source });
+  return user.json('deploy', file, ...flags);
+}
+
+const finished = (id: string) =>
+  eventually('the result', async () => (await node.get(`/runs/${id}`)).json.result);
+
+test('the return value is exact, and apart from the logs', async () => {
+  await deploy('echo.py', ECHO);
+  const event = '{"id":9007199254740993}';
+  user.write({ 'event.json': Buffer.from(`\ufeff${event}\r\n`, 'utf16le') });
+  const { stdout, stderr } = await user.run('invoke', 'echo', '@event.json');
+  assert.equal(stdout, `${event}\n`);
+  assert.match(stderr, /a log line/);
+  for (const body of [event, 'null', '"$&"', 'false']) {
+    const response = await node.fetch('/functions/echo/invoke', {
+      method: 'POST',
+      body,
+      headers: { 'content-type': 'application/json' },
+    });
+    assert.equal(await response.text(), body);
+    const run = await node.fetch(`/runs/${response.headers.get('fsched-run-id')}`);
+    assert.ok((await run.text()).includes(`"value":${body}`));
+  }
+  assert.equal((await user.json('deploy', 'echo.py')).created, false);
+});
+
+test('a value of 6 MiB is returned, and one byte more is an error', async () => {
+  await deploy('large.mjs', 'export const handler = async ({ n }) => "x".repeat(n);');
+  const n = 6 * 1024 ** 2 - 2;
+  assert.equal((await node.post('/functions/large/invoke', { n })).json.length, n);
+  assert.equal((await node.post('/functions/large/invoke', { n: n + 1 })).status, 422);
+});
+
+test('an exception has its type, message and stack, also in a benchmark', async () => {
+  await deploy(
+    'broken.py',
+    'import sys\ndef handler(event):\n    print("about to fail", file=sys.stderr)\n    return event["width"]\n',
+  );
+  const { status, json } = await node.post('/functions/broken/invoke', {});
+  assert.deepEqual([status, json.exception.type, json.exception.message], [422, 'KeyError', "'width'"]);
+  assert.match(await user.fails(1, 'invoke', 'broken'), /broken\.py", line 4/);
+  assert.match(await user.fails(1, 'benchmark', 'broken', '5', ...QUICK), /about to fail[\s\S]*line 4/);
+});
+
+test('a guessed size gives no prediction and names the field', async () => {
+  await deploy('guessed.py', ECHO);
+  assert.match(await user.fails(5, 'benchmark', 'guessed', '--event', '{"size":100000}'), /--size-from size/);
+  await user.ok('benchmark', 'guessed', '100000', '--event', '{"size":100000}', ...QUICK);
+  const run = await user.json('invoke', 'guessed', '{"size":100000}');
+  assert.deepEqual([run.choice, run.receipt, run.result.size_guess.field], [null, null, 'size']);
+});
+
+test('the original routes, arrays and repeated events work with a handler', async () => {
+  const { task_id } = await deploy('sized.py', ECHO, '--size-from', 'width');
+  await user.ok('benchmark', 'sized', '--event', '{"width":10}', '--event', '{"width":20}', ...QUICK);
+  const original = () =>
+    node.post(
+      '/controller/task/run',
+      { task_id, command: 'python', input_size: 20 },
+      { 'idempotency-key': 'k' },
+    );
+  const { json } = await original();
+  assert.deepEqual([json.mode, json.result.value], ['BENCHMARKED', { width: 20 }]);
+  assert.equal((await original()).json.result.id, json.result.id);
+  assert.equal(
+    await user.ok('run', 'sized', '--event', '{"width":10,"a":1}'),
+    'a log line\n{"width":10,"a":1}',
+  );
+  const ids = (await user.ok('submit', 'sized', '{"width":1}', '--array', '1-2')).split('\n');
+  assert.deepEqual(
+    (await Promise.all(ids.map(finished))).map(({ value }) => value.array_index),
+    [1, 2],
+  );
+});
+
+test('the time limit of a function sends SIGTERM first', async () => {
+  await deploy(
+    'slow.sh',
+    'trap "echo cleaning up >&2; exit 0" TERM\nsleep 600 & wait\n',
+    '--time-limit',
+    '3s',
+    '--grace',
+    '1m',
+  );
+  assert.match(await user.fails(7, 'invoke', 'slow'), /cleaning up/);
+});
+
+test("a schedule calls a handler with its own time limit, or else the function's", async () => {
+  await deploy('cron.py', ECHO, '--time-limit', '90s');
+  const every = ['cron', '--cron', '* * * * *', '--parameters', '{"a":1}'];
+  await user.ok('schedule', 'add', 'inherited', ...every);
+  await user.ok('schedule', 'add', 'own', ...every, '--time-limit', '5m');
+  for (const [name, seconds] of Object.entries({ inherited: 90, own: 300 })) {
+    const { run_id } = await eventually(
+      'a run',
+      async () => (await node.get(`/schedules/${name}`)).json.last_run,
+    );
+    assert.deepEqual((await finished(run_id)).value, { a: 1 });
+    assert.equal((await node.get(`/runs/${run_id}`)).json.time_limit_seconds, seconds);
+  }
+});
+
+test('the typed client deploys an archive and invokes it', async () => {
+  const client = createFschedClient({ url: node.rest, token: node.apiToken });
+  const zip = storedZip({
+    'index.js': 'exports.handler = async (_, c) => [c.functionName, c.functionVersion];',
+  });
+  const { data: file } = await client.POST('/files', { body: new Blob([new Uint8Array(zip)]) });
+  assert.ok(file);
+  assert.equal(
+    (await client.POST('/functions', { body: { sha256: file.sha256, file_name: 'typed.zip' } })).error,
+    undefined,
+  );
+  const { data } = await client.POST('/functions/{name}/invoke', {
+    params: { path: { name: 'typed' } },
+    body: {},
+  });
+  assert.deepEqual(data, ['typed', '1']);
+});
+
+test('mistakes are reported before anything runs', async () => {
+  user.write({ 'two/a.py': ECHO, 'two/b.py': ECHO });
+  assert.match(await user.fails(5, 'deploy', 'two'), /a\.py:handler, b\.py:handler/);
+  assert.match(await user.fails(5, 'deploy', 'two/a.py', '--network'), /--allow-network/);
+  assert.match(await user.fails(2, 'deploy', 'absent'), /ENOENT/);
+  assert.match((await user.run('task', 'upload', 'two/a.py')).stderr, /fsched deploy/);
+  assert.equal((await node.post('/functions/a/invoke', {})).status, 422);
+  assert.equal((await user.json('runs', '--task', 'a')).total, 0);
+});

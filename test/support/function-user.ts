@@ -1,0 +1,60 @@
+/** A user of a test cluster: a scratch directory, and the command line run in it. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { BUNDLE, type DaemonProcess } from './daemon-process.ts';
+
+export const EXAMPLES = join(import.meta.dirname, '../../examples');
+
+export class FunctionUser implements Disposable {
+  readonly directory = mkdtempSync(join(tmpdir(), 'fsched-user-'));
+  node: DaemonProcess;
+
+  constructor(node: DaemonProcess) {
+    this.node = node;
+  }
+
+  write(files: Record<string, string | Uint8Array>) {
+    for (const [path, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(this.directory, path)), { recursive: true });
+      writeFileSync(join(this.directory, path), content);
+    }
+  }
+
+  read(path: string) {
+    return readFileSync(join(this.directory, path));
+  }
+
+  run(...args: string[]) {
+    const options = { env: this.node.environment, cwd: this.directory, maxBuffer: 2 ** 26 };
+    return new Promise<{ exitCode: number; stdout: string; stderr: string }>((resolve) => {
+      execFile(process.execPath, [BUNDLE, ...args], options, (error, stdout, stderr) =>
+        resolve({ exitCode: error === null ? 0 : Number(error.code), stdout, stderr }),
+      );
+    });
+  }
+
+  /** Standard output of a command that must succeed. */
+  async ok(...args: string[]) {
+    const { exitCode, stdout, stderr } = await this.run(...args);
+    assert.equal(exitCode, 0, `fsched ${args.join(' ')}\n${stderr}${stdout.slice(0, 4000)}`);
+    return stdout.trim();
+  }
+
+  async json(...args: string[]) {
+    return JSON.parse(await this.ok(...args, '--json'));
+  }
+
+  /** Standard error of a command that must end with this exit code. */
+  async fails(code: number, ...args: string[]) {
+    const { exitCode, stderr } = await this.run(...args);
+    assert.equal(exitCode, code, `fsched ${args.join(' ')}\n${stderr}`);
+    return stderr;
+  }
+
+  [Symbol.dispose]() {
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+}
