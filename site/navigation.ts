@@ -41,6 +41,7 @@ export const NAVIGATION: readonly Group[] = [
     'Quick start': 'README.md',
     Functions: 'docs/functions.md',
     Handlers: 'docs/handlers.md',
+    Dependencies: 'docs/dependencies.md',
     Questions: 'docs/faq.md',
     'Beside others': 'docs/comparison.md',
   }),
