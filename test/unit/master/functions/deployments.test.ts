@@ -1,0 +1,164 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { deleteTask } from '../../../../node/master/delete-task.ts';
+import { createFunctions } from '../../../../node/master/functions/index.ts';
+import { NodeFitness } from '../../../../node/master/functions/node-fitness.ts';
+import type { DomainOffer } from '../../../../node/master/offers.ts';
+import { TaskService } from '../../../../node/master/task-service.ts';
+import { RunWatch } from '../../../../node/service/run-watch.ts';
+import type { Command } from '../../../../protocols/schema/command.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { noticeOf } from '../../../builders/nouns.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const hash = (text: string) => createHash('sha256').update(text).digest('hex');
+
+/** The master's function services over real tables. The test plays the worker by finishing build runs. */
+function setUp(t: TestContext) {
+  const root = mkdtempSync(join(tmpdir(), 'fsched-deploy-test-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  const { tables, apply } = tablesWithTask();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  const clock = new FakeClock();
+  const watch = new RunWatch({ tables, clock });
+  const platforms: Record<string, string> = { a: 'x64' };
+  let ids = 0;
+  const common = {
+    tables,
+    clock,
+    logger: silentLogger,
+    random: { next: () => 0, id: () => `id-${++ids}` },
+    propose: async (command: Command) => succeed(apply(command)),
+    board: {
+      get: (node: string) =>
+        ({ heardAtMs: 0, notice: noticeOf(node, { platforms: { python: platforms[node] ?? '' } }) }) as never,
+    },
+    shelf: { open: async () => null, path: () => null, ingest: () => assert.fail() },
+  };
+  const functions = createFunctions(
+    { buildTimeLimitMs: 1000 },
+    {
+      ...common,
+      tasks: new TaskService(
+        { maxUploadBytes: 0 },
+        { ...common, replicate: () => assert.fail(), vault: { seal: async () => succeed([]) } },
+      ),
+      domains: () => Object.keys(platforms).map((node) => ({ node }) as DomainOffer),
+      bundles: {
+        acquire: async ({ sha256 }) => succeed({ directory: join(root, sha256), entries: [], release() {} }),
+      },
+      admit: async (wanted) => {
+        apply({ type: 'run-create', spec: wanted, assignment: assignment() });
+        return succeed(tables.run(wanted.id) ?? assert.fail());
+      },
+      finished: (id, signal) => watch.finished(id, signal),
+      discard: (id) => deleteTask({ id, force: true }, { ...common, cancel: () => assert.fail() }),
+    },
+  );
+
+  async function deploy(requirements: string, { tenant = 'default', upgrade = false } = {}) {
+    const sha256 = hash(String(++ids));
+    mkdirSync(join(root, sha256));
+    writeFileSync(join(root, sha256, 'app.py'), 'def handler(event):\n    pass\n');
+    writeFileSync(join(root, sha256, 'requirements.txt'), requirements);
+    apply({ type: 'file-put', file: { tenant, sha256, size: 1, uploadedAtMs: 0 } });
+    const answer = await functions.deploy(
+      { tenant, sha256, upgrade, fileName: 'f.zip', config: {}, secrets: [] },
+      sha256,
+      null,
+    );
+    if (!answer.ok) return answer.error.code;
+    assert.ok('task' in answer.value);
+    return `${answer.value.task.version} ${answer.value.build}`;
+  }
+
+  /** Finishes the next build run with this product, or fails it. */
+  async function build(product: string | null) {
+    const { spec: own } = await eventually('a build', () => tables.activeRuns()[0]);
+    const files = product === null ? [] : [{ name: own.outputs?.[0] ?? '', sha256: hash(product), size: 1 }];
+    apply({ ...finish(own.id, 1, 1, { files }), state: product === null ? 'failed' : 'succeeded' });
+    await settled();
+    return own;
+  }
+
+  /** Deploys, and answers every build step with the same lock and environment. */
+  async function complete(...request: Parameters<typeof deploy>) {
+    const stages: unknown[] = [];
+    const stop = tables.onApplied((command) => {
+      if (command.type !== 'run-create') return;
+      stages.push(command.spec.build?.stage);
+      void build(command.spec.command);
+    });
+    return [await deploy(...request).finally(stop), ...stages];
+  }
+  return { tables, apply, clock, platforms, functions, deploy, build, complete };
+}
+
+test('dependencies are installed once per tenant, lock and platform', async (t) => {
+  const { complete, tables } = setUp(t);
+  assert.deepEqual(await complete('numpy'), ['1 installed', 'resolve', 'install']);
+  assert.deepEqual(await complete('numpy'), ['2 reused']);
+  assert.deepEqual(await complete('numpy>=1'), ['3 reused', 'resolve']);
+  assert.deepEqual(await complete('numpy', { upgrade: true }), ['4 reused', 'resolve']);
+  assert.deepEqual(await complete('numpy', { tenant: 'other' }), ['1 installed', 'resolve', 'install']);
+  assert.deepEqual(tables.files.all(), []);
+});
+
+test('the previous version stays live during a build and after its failure', async (t) => {
+  const { deploy, build, tables } = setUp(t);
+  await deploy('');
+  const [live, before] = [tables.taskNamed('f'), tables.tasks()];
+  const failing = deploy('numpy');
+  await build('lock');
+  assert.deepEqual([tables.taskNamed('f'), tables.taskNamed('f@2')], [live, undefined]);
+  await build(null);
+  assert.equal(await failing, 'UNPROCESSABLE');
+  assert.deepEqual(tables.tasks(), before);
+});
+
+test('a slow deployment does not replace a later one', async (t) => {
+  const { deploy, build } = setUp(t);
+  const slow = deploy('numpy');
+  await build('lock');
+  assert.equal(await deploy(''), '1 none');
+  await build('environment');
+  assert.equal(await slow, 'CONFLICT');
+});
+
+test('a new master discards the staged tasks of the old one', async (t) => {
+  const { apply, functions, tables } = setUp(t);
+  apply({ type: 'task-create', task: { ...TASK, id: 'staged', staged: true } });
+  functions.start();
+  await settled();
+  assert.deepEqual(tables.tasks(), [TASK]);
+});
+
+test('a new platform gets its own environment from the same lock, and runs wait only if they must', async (t) => {
+  const { complete, build, tables, clock, platforms, functions } = setUp(t);
+  functions.start();
+  await complete('numpy');
+  const task = tables.taskNamed('f') ?? assert.fail();
+  const run = spec('run', { taskId: task.id });
+  const fitness = new NodeFitness({ tables });
+  platforms.b = 'arm64';
+  for (const [node, python] of Object.entries(platforms)) fitness.update({ node, platforms: { python } });
+  assert.deepEqual([[...fitness.unfitFor(run)], functions.holds(run)], [['b'], null]);
+
+  delete platforms.a;
+  assert.match(functions.holds(run) ?? '', /arm64/);
+  await clock.pass(5_000);
+  await build(null);
+  assert.equal(functions.holds(run), null);
+
+  await clock.pass(605_000);
+  const step = await build('for arm64');
+  assert.deepEqual(step.inputs, [{ name: 'fsched.lock', ...task.deployment?.dependencies?.lock }]);
+  assert.deepEqual([[...fitness.unfitFor(step)], [...fitness.unfitFor(run)]], [['a'], []]);
+});
