@@ -39,9 +39,11 @@ const decisions: Group = {
 export const NAVIGATION: readonly Group[] = [
   groupOf('Start', {
     'Quick start': 'README.md',
+    Deploying: 'docs/deploying.md',
     Functions: 'docs/functions.md',
     Handlers: 'docs/handlers.md',
     Dependencies: 'docs/dependencies.md',
+    Files: 'docs/files.md',
     Questions: 'docs/faq.md',
     'Beside others': 'docs/comparison.md',
   }),
