@@ -37,6 +37,8 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 export const START_IS_TOLD_AFTER_MS = 50;
 /** The longest that a timer of Node can wait; a run that may take longer than 24 days isn't limited. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
+/** For deployed functions. It has no effect where the driver cannot send SIGTERM. */
+const DEFAULT_GRACE_MS = 2_000;
 
 export class Attempt {
   readonly dispatch: Dispatch;
@@ -79,7 +81,9 @@ export class Attempt {
   stop(cause: StopCause): void {
     if (this.#cause !== null) return;
     this.#cause = cause;
-    const { graceMs = 0 } = this.dispatch;
+    const { deployment, build } = this.dispatch;
+    const isFunction = deployment !== undefined && build === undefined;
+    const graceMs = this.dispatch.graceMs ?? (isFunction ? DEFAULT_GRACE_MS : 0);
     if (graceMs > 0 && this.#process?.terminate?.() === true)
       this.#cancelGrace = this.#deps.clock.after(graceMs, () => this.#kill.abort());
     else this.#kill.abort();

@@ -12,7 +12,6 @@ import { splitCommand } from '../../worker/command.ts';
 import { commandFor, flawOf, functionNameOf } from '../submission.ts';
 import { readConfig } from './read-config.ts';
 
-const DEFAULT_GRACE_MS = 2_000;
 /** How much of a source file is examined for handlers. */
 export const SOURCE_BYTES = 256 * 1024;
 const COMMANDS: Readonly<Record<Runtime, string>> = { python: 'python3', node: 'node' };
@@ -74,7 +73,7 @@ export async function inspectBundle(
       name: config.name ?? functionNameOf(fileName),
       command,
       entry,
-      settings: { graceMs: DEFAULT_GRACE_MS, ...toSettings(config) },
+      settings: toSettings(config),
       ...(environment.length > 0 && { environment }),
       ...(Object.keys(needs).length > 0 && { needs }),
       ...(maxRunning !== undefined && { maxRunning }),

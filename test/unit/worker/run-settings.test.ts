@@ -108,3 +108,17 @@ test('the spawn driver refuses a grace period', { skip: HAS_LAUNCHER }, async ()
   assert.match(error ?? '', /native launcher/);
   assert.equal(elsewhere, true);
 });
+
+test('only deployed functions have a default grace period, and only where the driver supports one', async () => {
+  await using node = await functionBench();
+  const script = 'exec sleep 1000';
+  const deployed = await node.deploy({ 'main.sh': script });
+  for (const [changes, signal] of [
+    [deployed, HAS_LAUNCHER ? 'SIGTERM' : 'SIGKILL'],
+    [{ ...deployed, graceMs: 0 }, 'SIGKILL'],
+    [{}, 'SIGKILL'],
+  ] as const) {
+    const { state, result } = await node.sh(script, { ...changes, timeLimitMs: 20 });
+    assert.deepEqual([state, result?.signal], ['timed_out', signal]);
+  }
+});
