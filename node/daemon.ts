@@ -24,6 +24,7 @@ import type { DaemonLog } from './daemon-log.ts';
 import { apiTokenFile, openDataDirectory, openDisk } from './data-directory.ts';
 import { DialRules } from './dial-rules.ts';
 import { FunctionSupport } from './function-support.ts';
+import { RunHistory } from './history/run-history.ts';
 import { LAN } from './join-targets.ts';
 import { openLauncher } from './launcher/open-launcher.ts';
 import { DEFAULT_POOL_LIMITS } from './llc/allocation/types.ts';
@@ -267,7 +268,9 @@ async function startParts(
   );
   const common = { consensus, tables, board, mesh, clock };
 
+  const history = new RunHistory({ tables });
   const masterParts = {
+    history,
     ...common,
     ...traces,
     ...ports,
@@ -397,6 +400,7 @@ async function startParts(
   const backend: DaemonBackend = new DaemonBackend(identity, {
     ...common,
     bearers,
+    history,
     clusterId,
     master,
     changed,

@@ -12,6 +12,7 @@ import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
+import type { RunHistory } from '../history/run-history.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
@@ -71,6 +72,7 @@ export interface MasterOptions
 export interface MasterDependencies extends Pick<CourierDependencies, 'post' | 'eventOf'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly tables: Tables;
+  readonly history: RunHistory;
   readonly board: CapacityBoard;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob' | 'fetchBlob'>;
   readonly shelf: FileShelf;

@@ -14,6 +14,7 @@ import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { ClusterView } from '../../protocols/schema/views.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
+import type { RunHistory } from '../history/run-history.ts';
 import type { Master } from '../master/master.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule } from '../master/names.ts';
 import { receiptOf } from '../master/receipt.ts';
@@ -71,6 +72,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
     'status' | 'onChange' | 'objections' | 'confirmLeadership'
   >;
   readonly tables: Tables;
+  readonly history: RunHistory;
   readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins' | 'openHttp' | 'join' | 'call'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
   readonly keeper: BlobKeeper;

@@ -4,6 +4,7 @@
  */
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
+import { RunHistory } from '../../../node/history/run-history.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../node/master/master.ts';
@@ -124,6 +125,7 @@ export class WholeNode implements Listener {
         keys: NO_KEYS,
         bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,
+        history: new RunHistory({ tables }),
         host: new CurveFitHost(),
         ownToken: null,
         post: async () => fail('there is nobody outside'),
