@@ -14,7 +14,7 @@ import type { Clock, Logger, Random } from '../ports.ts';
 import type { Span, Tracing } from './tracing.ts';
 
 export interface OtlpOptions {
-  /** Of the collector; `/v1/traces` is added where it isn't there. */
+  /** Of the collector; `/v1/traces` is added if it is missing, except to OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. */
   readonly endpoint: string;
   /** What is said of this node with each span. */
   readonly resource: Readonly<Record<string, string>>;
@@ -62,7 +62,10 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   ) {
     this.#deps = dependencies;
     this.#toldBelow = shareOf(process.env) * 2 ** 32;
-    const url = `${endpoint.replace(/\/+$/, '').replace(/\/v1\/traces$/, '')}/v1/traces`;
+    const url =
+      endpoint === process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT
+        ? endpoint
+        : `${endpoint.replace(/\/+$/, '').replace(/\/v1\/traces$/, '')}/v1/traces`;
     const given = (part: (at: TraceParent) => string) => () => (this.#next === null ? '' : part(this.#next));
     this.#provider = new TracerProvider({
       // What the operator says in OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES wins.

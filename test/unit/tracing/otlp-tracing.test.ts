@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { systemClock, systemRandom } from '../../../node/adapters.ts';
 import { DaemonLog } from '../../../node/daemon-log.ts';
@@ -112,4 +115,25 @@ test('the log tells as much as it is told to, in all its parts, and to which tra
     ['traced', { run: 'r', trace_id: 't' }],
     ['unknown', { run: 'other' }],
   ]);
+});
+
+test('OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is used as given, and a base URL gets /v1/traces', async (t) => {
+  await using server = createServer(
+    (request, response) =>
+      void request.resume().on('end', () => response.writeHead(200, { connection: 'close' }).end('{}')),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT = `${base}/ingest/spans?team=a`;
+  t.after(() => delete process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT);
+  for (const [given, path] of [
+    ['/ingest/spans?team=a', '/ingest/spans?team=a'],
+    ['/otlp/', '/otlp/v1/traces'],
+  ]) {
+    const received = once(server, 'request');
+    const tracing = tracingTo(base + given);
+    tracing.tell({ at: CLIENT, cause: null, name: 'run', fromMs: 1, toMs: 2 });
+    await tracing[Symbol.asyncDispose]();
+    assert.equal((await received)[0].url, path);
+  }
 });
