@@ -1,25 +1,31 @@
 /** Posts to addresses that callers of the API have named: only to the world outside, and to where the name leads now. */
+
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
-import { request as requestHttp } from 'node:http';
+import { type IncomingHttpHeaders, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import { fail, type Outcome, succeed } from '../protocols/schema/outcome.ts';
 import type { DialRules } from './dial-rules.ts';
+import type { PostFailure } from './master/webhook-throttle.ts';
 
 const forbidden = (host: string): string =>
   `${host} is inside of a network: where that is meant, start the nodes with --allow-dial and its network`;
 
-/** Never rejects; failure: a clause that says why it wasn't taken. */
+/** Never rejects. */
 export const postBy =
   ({ timeoutMs }: { readonly timeoutMs: number }, rules: Pick<DialRules, 'permitsOutside'>) =>
-  (url: string, headers: Readonly<Record<string, string>>, body: string): Promise<Outcome<void, string>> => {
+  (
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    body: string,
+  ): Promise<Outcome<void, PostFailure>> => {
     const { protocol, hostname } = new URL(url);
     const address = hostname.replace(/^\[|\]$/g, '');
     // Nobody looks up what is an address already.
     if (isIP(address) !== 0 && !rules.permitsOutside(address))
-      return Promise.resolve(fail(forbidden(address)));
+      return Promise.resolve(fail({ message: forbidden(address) }));
     const send = protocol === 'https:' ? requestHttps : requestHttp;
-    const { promise, resolve } = Promise.withResolvers<Outcome<void, string>>();
+    const { promise, resolve } = Promise.withResolvers<Outcome<void, PostFailure>>();
     const request = send(url, {
       method: 'POST',
       headers: { ...headers, 'content-length': Buffer.byteLength(body) },
@@ -29,16 +35,26 @@ export const postBy =
       signal: AbortSignal.timeout(timeoutMs),
     });
     request.on('error', ({ name, message }) =>
-      resolve(fail(name === 'AbortError' ? `it did not answer within ${timeoutMs} ms` : message)),
+      resolve(
+        fail({ message: name === 'AbortError' ? `it did not answer within ${timeoutMs} ms` : message }),
+      ),
     );
-    request.on('response', ({ statusCode = 0 }) => {
-      resolve(statusCode >= 200 && statusCode < 300 ? succeed(undefined) : fail(`it answered ${statusCode}`));
+    request.on('response', ({ statusCode: status = 0, headers }) => {
+      const failure = { message: `it answered ${status}`, status, retryAfterMs: retryAfterMsOf(headers) };
+      resolve(status >= 200 && status < 300 ? succeed(undefined) : fail(failure));
       // Whatever else it says, nobody reads it.
       request.destroy();
     });
     request.end(body);
     return promise;
   };
+
+/** RFC 9110, section 10.2.3: seconds or a date. A date is compared with the endpoint's own clock. */
+function retryAfterMsOf({ 'retry-after': value = '', date = '' }: IncomingHttpHeaders): number | null {
+  if (/^\d+(\.\d+)?$/.test(value)) return Number(value) * 1000;
+  const delayMs = Date.parse(value) - (Date.parse(date) || Date.now());
+  return delayMs >= 0 ? delayMs : null;
+}
 
 /** As `dns.lookup`, without the addresses that are not permitted. */
 const lookupBy =

@@ -307,7 +307,7 @@ export class Tables implements StateMachine<ApplyResult> {
   get schedules(): Pick<ScheduleTable, 'all' | 'named' | 'get'> {
     return this.#schedules;
   }
-  get webhooks(): Pick<WebhookTable, 'all' | 'secrets' | 'isEmpty'> {
+  get webhooks(): Pick<WebhookTable, 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {
     return this.#webhooks;
   }
   versions(): TableVersions {

@@ -32,6 +32,13 @@ export class WebhookTable {
   all(): readonly WebhookState[] {
     return Array.from(this.#kept.values(), toState);
   }
+  /** Without the pending events, which are expensive to copy. */
+  get(id: string): Omit<WebhookState, 'pending'> | undefined {
+    return this.#kept.get(id);
+  }
+  isPending(id: string, runId: string): boolean {
+    return this.#kept.get(id)?.pending.has(runId) === true;
+  }
   secrets(): readonly SealedSecret[] {
     return [...this.#kept.values()].flatMap(({ webhook }) => webhook.secrets);
   }

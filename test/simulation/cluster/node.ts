@@ -128,7 +128,7 @@ export class WholeNode implements Listener {
         history: new RunHistory({ tables }),
         host: new CurveFitHost(),
         ownToken: null,
-        post: async () => fail('there is nobody outside'),
+        post: async () => fail({ message: 'there is nobody outside' }),
         eventOf: () => '',
         shelf: {
           path: () => '',

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { test } from 'node:test';
 import { Courier, type Post } from '../../../node/master/courier.ts';
+import type { PostFailure } from '../../../node/master/webhook-throttle.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { webhookOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
@@ -16,7 +17,7 @@ interface Sent {
   readonly body: string;
 }
 
-function setUp() {
+function setUp(response: Partial<PostFailure> = {}) {
   const { tables, apply } = tablesWithTask();
   const clock = new FakeClock();
   const sent: Sent[] = [];
@@ -26,7 +27,7 @@ function setUp() {
     state.most = Math.max(state.most, ++state.together);
     await settled();
     state.together -= 1;
-    return state.answer === null ? succeed(undefined) : fail(state.answer);
+    return state.answer === null ? succeed(undefined) : fail({ message: state.answer, ...response });
   };
   const newMaster = () => {
     const courier = new Courier({
@@ -138,3 +139,47 @@ test('without its key nothing is sent unsigned; a run that is forgotten is given
   assert.deepEqual([told(), left()], [[], 0]);
   assert.match(tables.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /forgotten/);
 });
+
+test('a webhook that is deleted during a backlog gets no further requests', async () => {
+  const { newMaster, end, pass, sent, apply, clock } = setUp();
+  newMaster();
+  for (let run = 0; run < 40; run++) end(`r${run}`);
+  clock.advance(1000);
+  await settled();
+  const before = sent.length;
+  assert.ok(before > 0 && before < 40);
+  apply({ type: 'webhook-delete', id: 'id-of-ci' });
+  await pass(5000);
+  assert.equal(sent.length, before);
+});
+
+test('410 disables a webhook, also under the next master', async () => {
+  const { newMaster, end, pass, state, sent, left } = setUp({ status: 410 });
+  const first = newMaster();
+  state.answer = 'it answered 410';
+  for (let run = 0; run < 20; run++) end(`r${run}`);
+  await pass(1000);
+  first.stop();
+  const next = newMaster();
+  end('later');
+  await pass(60_000);
+  assert.deepEqual([sent.length, left()], [8, 0]);
+  assert.match(next.troubleOf('id-of-ci') ?? '', /disabled .* 410/);
+});
+
+for (const [response, pauseMs] of [
+  [{ status: 503, retryAfterMs: 120_000 }, 120_000],
+  [{ status: 429 }, 5000],
+] as const)
+  test(`${JSON.stringify(response)} pauses all events of a webhook`, async () => {
+    const { newMaster, end, pass, state, sent, left } = setUp(response);
+    newMaster();
+    state.answer = 'busy';
+    for (let run = 0; run < 20; run++) end(`r${run}`);
+    await pass(1000);
+    state.answer = null;
+    await pass(pauseMs - 1000);
+    assert.deepEqual([sent.length, left()], [8, 20]);
+    await pass(2000);
+    assert.deepEqual([sent.length, left()], [28, 0]);
+  });

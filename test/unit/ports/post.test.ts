@@ -21,13 +21,13 @@ async function listening(listener: RequestListener) {
   const post = async (host: string, allowed = LOOPBACK, timeoutMs = 60_000) => {
     const send = postBy({ timeoutMs }, new DialRules({ listen: [LISTEN], allowed }));
     const outcome = await send(`http://${host}:${port}/hook`, { 'webhook-id': 'run1' }, '{"é":1}');
-    return outcome.ok ? 'taken' : outcome.error;
+    return outcome.ok ? 'taken' : outcome.error.message;
   };
   const stop = async () => {
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   };
-  return { seen, post, [Symbol.asyncDispose]: stop };
+  return { seen, post, port, [Symbol.asyncDispose]: stop };
 }
 
 test('what is answered by 2xx is taken, whatever else is said', async () => {
@@ -63,5 +63,22 @@ test('nothing goes inside by an address or by a name, however it is written, unl
 test('where nobody answers is told, and does no harm', async () => {
   const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
   const outcome = await send('http://127.0.0.1:1/', {}, '');
-  assert.match(outcome.ok ? '' : outcome.error, /ECONNREFUSED/);
+  assert.match(outcome.ok ? '' : outcome.error.message, /ECONNREFUSED/);
+});
+
+test('Retry-After is read as seconds or as a date on the clock of the endpoint', async () => {
+  const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
+  const date = 'Wed, 21 Oct 2015 07:28:00 GMT';
+  for (const [value, retryAfterMs] of [
+    ['120', 120_000],
+    [date.replace('28', '29'), 60_000],
+    ['soon', null],
+    ['-5', null],
+  ] as const) {
+    await using server = await listening(
+      (_, response) => void response.writeHead(429, { date, 'retry-after': value }).end(),
+    );
+    const error = { message: 'it answered 429', status: 429, retryAfterMs };
+    assert.deepEqual(await send(`http://127.0.0.1:${server.port}/`, {}, ''), { ok: false, error });
+  }
 });
