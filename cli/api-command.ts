@@ -1,13 +1,17 @@
 /** What all commands that speak REST have in common: their options, and the client made of them. */
+
 import { randomUUID } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { Submission } from '../client/index.ts';
+import { findAmbiguity } from '../node/config/ambiguity.ts';
 import { parseDuration, parseSize } from '../node/config/values.ts';
+import { readInteger, readNumber } from '../protocols/input/number.ts';
 import { readTraceParent } from '../protocols/schema/trace.ts';
 import { ApiClient, DEFAULT_API } from './api-client.ts';
 import { findToken } from './api-token.ts';
 import { knownCluster } from './clusters.ts';
 import { CliError, EXIT } from './exit-codes.ts';
+import { note } from './output.ts';
 
 /** Long enough for a node that forwards to a master which is being elected. */
 export const QUERY_TIMEOUT = '30s';
@@ -82,10 +86,21 @@ export const repeatable = (key: string = randomUUID()): Readonly<Record<string, 
 
 const usage = (name: string, message: string): CliError => new CliError(EXIT.USAGE, `${name}: ${message}`);
 
+const warned = new Set<string>();
+
+/** Says once how an ambiguous value was understood. */
+export function warnIfAmbiguous(flag: string, kind: 'SIZE' | 'TIME', text: string, parsed: number): void {
+  const ambiguity = findAmbiguity({ key: flag, value: kind }, text, parsed);
+  if (ambiguity === null || warned.has(flag)) return;
+  warned.add(flag);
+  note(`warning: ${flag}: ${ambiguity.message}`);
+}
+
 /** @throws a usage error that names the flag */
 export function sizeBytes(flag: string, value: string): number {
   const parsed = parseSize(0, Number.MAX_SAFE_INTEGER)(value);
   if (!parsed.ok) throw usage(flag, parsed.error);
+  warnIfAmbiguous(flag, 'SIZE', value, parsed.value);
   return parsed.value;
 }
 
@@ -94,9 +109,10 @@ export function sizeBytes(flag: string, value: string): number {
  * milliseconds, and a wait of 30 must not end after 30 ms.
  */
 export function durationMs(flag: string, value: string): number {
-  if (/^[0-9.]+$/.test(value.trim())) throw usage(flag, `say in which unit: ${value}s or ${value}ms`);
+  if (readNumber(value).ok) throw usage(flag, `say in which unit: ${value}s or ${value}ms`);
   const parsed = parseDuration(1, 7 * 86_400_000)(value);
   if (!parsed.ok) throw usage(flag, parsed.error);
+  warnIfAmbiguous(flag, 'TIME', value, parsed.value);
   return parsed.value;
 }
 
@@ -222,6 +238,7 @@ function anyWholeNumber(name: string, value: string): number {
 
 /** A whole number of 0 or more, as task programs take for their input size. */
 export function wholeNumber(name: string, value: string): number {
-  if (/^[0-9]+$/.test(value) && Number.isSafeInteger(Number(value))) return Number(value);
+  const parsed = readInteger(value);
+  if (parsed.ok && parsed.value >= 0) return parsed.value;
   throw usage(name, `write a whole number such as 1000, not ${JSON.stringify(value)}`);
 }

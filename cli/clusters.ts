@@ -1,8 +1,10 @@
 /** Clusters under names of one's own: `--api prod` stands for a URL with the token and the certificate that go with it. */
+
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import type { Environment } from '../node/config/config.ts';
 import { readSmallFileSync } from '../node/small-file.ts';
+import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
 /** Paths are relative to the file that they stand in. */
@@ -26,7 +28,11 @@ export function knownCluster(api: string, environment: Environment): KnownCluste
   const path = fileOf(environment);
   let clusters: Readonly<Record<string, unknown>>;
   try {
-    clusters = JSON.parse(readSmallFileSync(path));
+    const json = parseJson(readSmallFileSync(path));
+    if (!json.ok) throw new Error(`it ${json.error}`);
+    if (Array.isArray(json.value.value))
+      throw new Error('write an object with one key per cluster, not an array');
+    clusters = json.value.value as typeof clusters;
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw CliError.because(EXIT.USAGE, `${path} can't be read`, cause);

@@ -1,17 +1,18 @@
 /** Reads an event from the command line: JSON, `@FILE`, or `@-` for standard input. */
 import { createReadStream } from 'node:fs';
-import { readJsonText } from '../node/json-text.ts';
+import { jsonMistake, readJson } from '../protocols/input/text.ts';
 import { MAX_PARAMETERS_BYTES } from '../protocols/schema/fields.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
 /** The JSON text as it was written. @param label names the argument in errors */
 export async function readEvent(label: string, written: string): Promise<string> {
   const path = written.startsWith('@') ? written.slice(1) : null;
-  const text = readJsonText(path === null ? Buffer.from(written) : await readBounded(label, path));
-  if (text.ok) return text.value;
+  const text = readJson(path === null ? Buffer.from(written) : await readBounded(label, path));
+  if (text.ok) return text.value.text;
+  const hint = jsonMistake(written);
   const problem =
     path === null
-      ? `write JSON such as '{"input_size": 1000}', or @FILE, not ${written}`
+      ? `write JSON such as '{"input_size": 1000}', or @FILE, not ${written}${hint === null ? '' : `; ${hint}`}`
       : `${path} ${text.error}`;
   throw new CliError(EXIT.USAGE, `${label}: ${problem}`);
 }

@@ -3,8 +3,10 @@
  * among them, but none may hold up the program or fill its memory: a FIFO that nobody writes to is given up, and what
  * has no end is left.
  */
+
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { readText } from '../protocols/input/text.ts';
 
 /** A chain of certificates is the largest of them. */
 const MAX_BYTES = 256 * 1024;
@@ -28,7 +30,7 @@ export async function readSmallBytes(path: string, options: SmallFileOptions = {
 
 /** The same as text. */
 export async function readSmallFile(path: string, options: SmallFileOptions = {}): Promise<string> {
-  return (await readSmallBytes(path, options)).toString();
+  return decode(path, await readSmallBytes(path, options));
 }
 
 /** The same for a program that has nothing else to do meanwhile. */
@@ -36,7 +38,15 @@ export function readSmallFileSync(path: string, options: SmallFileOptions = {}):
   using reading = new Reading(path, options);
   const never = new Int32Array(new SharedArrayBuffer(4));
   while (!reading.step()) Atomics.wait(never, 0, 0, LOOK_AGAIN_MS);
-  return reading.bytes.toString();
+  return decode(path, reading.bytes);
+}
+
+function decode(path: string, bytes: Buffer): string {
+  const text = readText(bytes);
+  if (text.ok) return text.value;
+  // PEM is ASCII, and certificate bundles have comments in any encoding around it.
+  if (bytes.includes('-----BEGIN ')) return bytes.toString();
+  throw new Error(`${path} ${text.error}`);
 }
 
 class Reading implements Disposable {

@@ -43,15 +43,19 @@ interface Flags {
 async function check({ config, json }: Flags, environment: Environment): Promise<void> {
   const flags = config === undefined ? {} : { config };
   const sources = { flags, environment, workingDirectory: process.cwd(), host: readHost() };
-  const { faults } = await examineConfig(sources);
+  const { faults, warnings } = await examineConfig(sources);
   // No node stops at these, so they don't count.
   for (const { variable, meant } of unknownVariables(environment))
     note(`there is no option ${variable}; did you mean ${meant}?`);
+  for (const warning of warnings) note(`warning: ${warning}`);
   const answer = {
     ok: faults.length === 0,
     faults: faults.map(({ code, keys, message }) => ({ code, keys, message })),
+    ...(warnings.length > 0 && { warnings }),
   };
-  show({ json }, answer, () => describe(faults));
+  show({ json }, answer, () =>
+    faults.length === 0 && warnings.length > 0 ? ['it is valid, with warnings'] : describe(faults),
+  );
   process.exitCode = answer.ok ? EXIT.OK : EXIT.USAGE;
 }
 

@@ -11,6 +11,7 @@ import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { endOnMistakes } from '../last-resort.ts';
 import { readableLine } from '../log-lines.ts';
 import { makeLogStream } from '../log-stream.ts';
+import { note } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 import { explainStartFailure } from '../start-failure.ts';
 
@@ -54,13 +55,20 @@ function toFlag(option: NodeOption): Option {
 }
 
 /** The configuration that a node with these flags would have here. */
-export const configOf = (flags: NodeFlags, environment: Environment): Promise<NodeConfig> =>
-  loadConfig({ flags, environment, workingDirectory: process.cwd(), host: readHost() }).catch((cause) => {
-    throw cause instanceof ConfigError ? new CliError(EXIT.USAGE, cause.message, { cause }) : cause;
-  });
+export const configOf = (
+  flags: NodeFlags,
+  environment: Environment,
+  warn = (message: string): void => note(`warning: ${message}`),
+): Promise<NodeConfig> =>
+  loadConfig({ flags, environment, workingDirectory: process.cwd(), host: readHost() }, warn).catch(
+    (cause) => {
+      throw cause instanceof ConfigError ? new CliError(EXIT.USAGE, cause.message, { cause }) : cause;
+    },
+  );
 
 async function start(flags: NodeFlags, environment: Environment): Promise<void> {
-  const config = await configOf(flags, environment);
+  const warnings: string[] = [];
+  const config = await configOf(flags, environment, (message) => warnings.push(message));
   const interrupted = Promise.withResolvers<'interrupted'>();
   const reloads = config.tlsCert !== null || Boolean(flags.config ?? environment.FSCHED_CONFIG);
   /** While runs are waited for. */
@@ -79,11 +87,18 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   if (reloads) {
     process.on('SIGHUP', () => {
       // One after the other: the last that was written is what holds in the end.
-      reloaded = reloaded.then(async () => reload(await starting.promise, configOf(flags, environment)));
+      reloaded = reloaded.then(async () => {
+        const running = await starting.promise;
+        await reload(
+          running,
+          configOf(flags, environment, (message) => running.logger.warn({}, message)),
+        );
+      });
     });
   }
 
   const launched = await launchDaemon(config, environment);
+  for (const warning of warnings) launched.logger.warn({}, warning);
   starting.resolve(launched);
   const { daemon } = launched;
   const line = JSON.stringify({ event: 'ready', ...daemon.ready });

@@ -2,6 +2,7 @@ import { openAsBlob } from 'node:fs';
 import { basename } from 'node:path';
 import type { Command } from 'commander';
 import type { Task, TaskDetail } from '../../client/index.ts';
+import { readInteger } from '../../protocols/input/number.ts';
 import { expected, isValid } from '../../protocols/schema/check.ts';
 import { MaxRunning } from '../../protocols/schema/task.ts';
 import type { ApiClient } from '../api-client.ts';
@@ -126,7 +127,8 @@ const saysLimit = ({ max_running: most }: Task): string =>
   most === null ? 'as many runs as there is room for' : `${most} runs at a time`;
 
 async function limitTask(wanted: string, runs: string, flags: ApiFlags): Promise<void> {
-  const most = runs === 'none' ? null : Number(runs);
+  const parsed = readInteger(runs);
+  const most = runs === 'none' ? null : parsed.ok ? parsed.value : Number.NaN;
   if (most !== null && !isValid(MaxRunning, most))
     throw new CliError(EXIT.USAGE, `runs must be ${expected(MaxRunning)}, or none`);
   const client = makeClient(flags);

@@ -1,8 +1,16 @@
 import { type Command, Option } from 'commander';
 import type { NewToken, Token, TokenRequest } from '../../client/index.ts';
 import { parseDuration } from '../../node/config/values.ts';
+import { readNumber } from '../../protocols/input/number.ts';
 import { MemberRole, SCOPES } from '../../protocols/schema/token.ts';
-import { type ApiFlags, flagOf, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import {
+  type ApiFlags,
+  flagOf,
+  makeClient,
+  warnIfAmbiguous,
+  wholeNumber,
+  withApiOptions,
+} from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { onlyOne } from '../lookup.ts';
@@ -76,10 +84,11 @@ async function create(flags: CreateFlags): Promise<void> {
 /** Of a `--ttl`, which says its unit. */
 export function secondsOf(ttl: string): number {
   const usage = (why: string) => new CliError(EXIT.USAGE, `--ttl: ${why}`);
-  if (/^[0-9.]+$/.test(ttl.trim())) throw usage(`say in which unit: ${ttl}h or ${ttl}d, or never`);
+  if (readNumber(ttl).ok) throw usage(`say in which unit: ${ttl}h or ${ttl}d, or never`);
   const parsed = parseDuration(60_000, 3_650 * 86_400_000)(ttl);
   if (!parsed.ok)
     throw usage(`write a time from 1m to 3650d such as 24h or 90d, or never, not ${JSON.stringify(ttl)}`);
+  warnIfAmbiguous('--ttl', 'TIME', ttl, parsed.value);
   return Math.round(parsed.value / 1000);
 }
 

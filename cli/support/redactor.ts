@@ -1,5 +1,7 @@
 /** Takes secrets out of text that goes to others: those that this machine has, wherever they stand, and what looks like one. */
+
 import { readSmallBytes } from '../../node/small-file.ts';
+import { encodingOf } from '../../protocols/input/text.ts';
 
 const HIDDEN = '(hidden)';
 /** Shorter words of a file of secrets are names of its fields. */
@@ -45,7 +47,7 @@ export class Redactor {
 /** A file in all ways in which it is written down, and each long word in it, such as the lines of a key. */
 function secretsIn(bytes: Buffer): readonly string[] {
   if (bytes.length === 0) return [];
-  const text = bytes.toString('utf8').trim();
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes).trim();
   const encoded = (['hex', 'base64', 'base64url'] as const).map((encoding) => bytes.toString(encoding));
   const words = text.split(/[^\w+/=-]+/).filter((word) => word.length >= MIN_WORD);
   return [text, ...encoded, ...words];

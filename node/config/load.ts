@@ -2,10 +2,15 @@
  * Gathers a node's configuration: flags win over environment over file over defaults. The result is
  * validated, whole and frozen; what is wrong is told in a sentence that says what to write, and where.
  */
+
 import { dirname, resolve } from 'node:path';
+import { parseJson } from '../../protocols/input/text.ts';
+import { memberSource } from '../json-source.ts';
 import { readSmallFile } from '../small-file.ts';
+import { deletesData, findAmbiguity } from './ambiguity.ts';
 import { defaultsOf, type Environment, type Host, type NodeConfig } from './config.ts';
 import { NODE_OPTIONS, type NodeOption } from './options.ts';
+import { textOf } from './values.ts';
 
 export type ConfigErrorCode = 'FILE_UNREADABLE' | 'FILE_NOT_JSON' | 'UNKNOWN_KEY' | 'BAD_VALUE' | 'CONFLICT';
 
@@ -32,6 +37,8 @@ export interface ConfigSources {
 
 interface Written {
   readonly value: unknown;
+  /** The digits of a JSON number, because `5.000` parses to 5. */
+  readonly source?: string | null;
   /** The place as a person knows it: `--rest`, `FSCHED_REST`, `"rest" in FILE`. */
   readonly place: string;
   /** What relative paths are relative to. */
@@ -43,11 +50,17 @@ export interface ExaminedConfig {
   readonly config: NodeConfig;
   /** Everything that is wrong, not only the first. */
   readonly faults: readonly ConfigError[];
+  /** Accepted values that may not mean what was intended. */
+  readonly warnings: readonly string[];
 }
 
 /** @throws ConfigError: the first fault */
-export async function loadConfig(sources: ConfigSources): Promise<NodeConfig> {
-  const { config, faults } = await examineConfig(sources);
+export async function loadConfig(
+  sources: ConfigSources,
+  warn: (message: string) => void = () => {},
+): Promise<NodeConfig> {
+  const { config, faults, warnings } = await examineConfig(sources);
+  for (const warning of warnings) warn(warning);
   const [first, ...others] = faults;
   if (first === undefined) return config;
   if (others.length === 0) throw first;
@@ -58,6 +71,7 @@ export async function loadConfig(sources: ConfigSources): Promise<NodeConfig> {
 export async function examineConfig(sources: ConfigSources): Promise<ExaminedConfig> {
   const { flags, environment, workingDirectory, host } = sources;
   const faults: ConfigError[] = [];
+  const warnings: string[] = [];
   const noteFault = (error: unknown): null => {
     if (!(error instanceof ConfigError)) throw error;
     faults.push(error);
@@ -75,13 +89,21 @@ export async function examineConfig(sources: ConfigSources): Promise<ExaminedCon
     const written = find(option, sources, file);
     if (written === null) continue;
     const parsed = await parse(option, written, host).catch(noteFault);
+    const ambiguity =
+      typeof parsed === 'number'
+        ? findAmbiguity(option, written.source ?? textOf(written.value), parsed)
+        : null;
+    if (ambiguity?.isUnsafe && deletesData(option.key)) {
+      const message = `${written.place} is ambiguous and could delete data: ${ambiguity.message}`;
+      faults.push(new ConfigError('BAD_VALUE', [option.key], message));
+    } else if (ambiguity !== null) warnings.push(`${written.place}: ${ambiguity.message}`);
     if (!faults.some(({ keys }) => keys.includes(option.key))) config[option.key] = parsed;
   }
   const whole = deepFreeze(config as unknown as NodeConfig);
   const wrong = new Set(faults.flatMap(({ keys }) => keys));
   // Of what could not be read nobody knows how it goes with the rest.
   faults.push(...conflicts(whole).filter(({ keys }) => !keys.some((key) => wrong.has(key))));
-  return { config: whole, faults };
+  return { config: whole, faults, warnings };
 }
 
 /** Variables of the CLI, and those that a node gives its programs: a node may well be started by one. */
@@ -120,7 +142,8 @@ function find(option: NodeOption, sources: ConfigSources, file: ConfigFile | nul
   if (variable) return { value: variable, place: option.variable, base: workingDirectory };
   const entry = file?.entries[option.key];
   if (file === null || entry === undefined || entry === null) return null;
-  return { value: entry, place: `"${option.key}" in ${file.path}`, base: dirname(file.path) };
+  const source = typeof entry === 'number' ? memberSource(file.text, option.key) : null;
+  return { value: entry, source, place: `"${option.key}" in ${file.path}`, base: dirname(file.path) };
 }
 
 async function parse(option: NodeOption, written: Written, host: Host): Promise<unknown> {
@@ -132,6 +155,7 @@ async function parse(option: NodeOption, written: Written, host: Host): Promise<
 }
 
 interface ConfigFile {
+  readonly text: string;
   readonly path: string;
   readonly entries: Readonly<Record<string, unknown>>;
 }
@@ -141,13 +165,9 @@ async function readConfigFile(path: string): Promise<ConfigFile> {
     const message = `the configuration file can't be read: ${cause.message}`;
     throw new ConfigError('FILE_UNREADABLE', [], message, { cause });
   });
-  let entries: unknown;
-  try {
-    entries = JSON.parse(text);
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new ConfigError('FILE_NOT_JSON', [], `${path} isn't JSON: ${why}`, { cause });
-  }
+  const json = parseJson(text);
+  if (!json.ok) throw new ConfigError('FILE_NOT_JSON', [], `${path} ${json.error}`);
+  const entries = json.value.value;
   if (typeof entries !== 'object' || entries === null || Array.isArray(entries)) {
     throw new ConfigError(
       'FILE_NOT_JSON',
@@ -155,7 +175,7 @@ async function readConfigFile(path: string): Promise<ConfigFile> {
       `${path}: write a JSON object such as {"rest": "127.0.0.1:8200"}`,
     );
   }
-  return { path, entries: { ...entries } };
+  return { path, entries: { ...entries }, text: json.value.text };
 }
 
 function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {

@@ -1,4 +1,5 @@
 /** Parsers of single values that people write: each gives the value, or the sentence that says what to write. */
+import { NUMBER_SOURCE, readNumber } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
 import type { ReserveSize } from '../disk/reserve.ts';
@@ -32,6 +33,26 @@ export const parseChoice =
       : succeed(choice);
   };
 
+const TERM = new RegExp(`(${NUMBER_SOURCE})\\s*([a-z]*)\\s*`, 'gy');
+
+/** Adds up terms such as `1h30m`. Only times have several, each with a smaller unit. NaN for any other text. */
+function sumTerms(text: string, units: Readonly<Record<string, number>>): number {
+  const terms = [...text.toLowerCase().matchAll(TERM)];
+  if (terms.length === 0 || terms.map(([term]) => term).join('').length !== text.length) return Number.NaN;
+  if (terms.length > 1 && (units !== TIME_UNITS || terms.some(([, , unit]) => unit === '')))
+    return Number.NaN;
+  let sum = 0;
+  let previous = Number.POSITIVE_INFINITY;
+  for (const [, digits = '', unit = ''] of terms) {
+    const number = readNumber(digits);
+    const factor = units[unit];
+    if (!number.ok || typeof factor !== 'number' || factor >= previous) return Number.NaN;
+    sum += number.value * factor;
+    previous = factor;
+  }
+  return sum;
+}
+
 /** A number of `units`, as a JSON number or as text with an optional suffix; whole if not told otherwise. */
 function parseQuantity(
   units: Readonly<Record<string, number>>,
@@ -41,23 +62,33 @@ function parseQuantity(
   round: (quantity: number) => number = Math.round,
 ): ParseAnywhere<number> {
   return (value) => {
-    const match = /^([0-9]+(?:\.[0-9]+)?)\s*([A-Za-z]*)$/.exec(textOf(value));
-    const factor = units[match?.[2]?.toLowerCase() ?? '?'];
-    const quantity = factor === undefined ? Number.NaN : round(Number(match?.[1]) * factor);
+    const quantity = round(sumTerms(textOf(value), units));
     if (quantity >= min && quantity <= max) return succeed(quantity);
     return fail(`write ${example}, from ${min} to ${max}, not ${shown(value)}`);
   };
 }
 
+const spelled = (names: string, factor: number): Readonly<Record<string, number>> =>
+  Object.fromEntries(names.split(' ').map((name) => [name, factor]));
+
 /** Powers of 1024 whatever the spelling, as in cache geometries. */
 const SIZE_UNITS = {
   '': 1,
-  b: 1,
-  ...{ k: 1024, kb: 1024, kib: 1024 },
-  ...{ m: 1024 ** 2, mb: 1024 ** 2, mib: 1024 ** 2 },
-  ...{ g: 1024 ** 3, gb: 1024 ** 3, gib: 1024 ** 3 },
+  ...spelled('b byte bytes', 1),
+  ...spelled('k kb ki kib', 1024),
+  ...spelled('m mb mi mib', 1024 ** 2),
+  ...spelled('g gb gi gib', 1024 ** 3),
+  ...spelled('t tb ti tib', 1024 ** 4),
 };
-const TIME_UNITS = { '': 1, ms: 1, s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+const TIME_UNITS = {
+  '': 1,
+  ...spelled('ms msec millisecond milliseconds', 1),
+  ...spelled('s sec secs second seconds', 1000),
+  ...spelled('m min mins minute minutes', 60_000),
+  ...spelled('h hr hrs hour hours', 3_600_000),
+  ...spelled('d day days', 86_400_000),
+  ...spelled('w week weeks', 7 * 86_400_000),
+};
 
 /** Bytes: `1048576`, `1024K`, `1MiB`. */
 export const parseSize = (min: number, max: number): ParseAnywhere<number> =>
@@ -107,7 +138,7 @@ export const parseSwitch: ParseAnywhere<boolean> = (value) => {
 export const parseAmount = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity({ '': 1 }, min, max, 'a number', (amount) => amount);
 
-/** Milliseconds: `500`, `500ms`, `60s`, `5m`. */
+/** Milliseconds: `500`, `500ms`, `60s`, `1h30m`, `1w`. */
 export const parseDuration = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity(TIME_UNITS, min, max, 'a time in milliseconds such as 60000, 500ms, 60s or 5m');
 

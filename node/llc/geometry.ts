@@ -22,7 +22,7 @@ const UNITS: Readonly<Record<string, number>> = { k: 1024, m: 1024 ** 2, g: 1024
 
 /** Reads `WAYSxWAYSIZE`, for example `16x2MiB` or `12x256KiB`. */
 export function parseGeometry(text: string): Outcome<LlcGeometry, GeometryFailure> {
-  const match = /^(\d{1,4})\s*x\s*(\d{1,10})\s*(?:([kmg])(?:i?b)?|b)?$/i.exec(text.trim());
+  const match = /^(\d{1,4})\s*x\s*(\d{1,10})\s*(?:([kmg])i?b?|b)?$/i.exec(text.trim());
   if (match === null) return bad(text, 'it is not WAYSxWAYSIZE');
   const ways = Number(match[1]);
   const wayBytes = Number(match[2]) * (UNITS[match[3]?.toLowerCase() ?? ''] ?? 1);

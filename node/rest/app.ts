@@ -4,6 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { type FastifyReply, type FastifyRequest, fastify } from 'fastify';
+import { jsonMistake, readText } from '../../protocols/input/text.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import type { Logger } from '../ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
@@ -246,23 +247,29 @@ function addJsonParsers(app: App): void {
     body: string | Buffer,
     done: (error: Error | null, body?: unknown) => void,
   ) => {
-    const text = String(body);
+    const decoded = readText(body as Buffer);
+    if (!decoded.ok) return done(new ApiError('BAD_REQUEST', `the body ${decoded.error}`));
+    const text = decoded.value;
     if (text.trim() === '') return done(null, undefined);
     let value: unknown;
     try {
       value = JSON.parse(text);
     } catch {
-      return done(new ApiError('BAD_REQUEST', 'the body is not valid JSON'));
+      // The parser's own message quotes the body, which may contain secrets.
+      const hint = jsonMistake(text);
+      return done(
+        new ApiError('BAD_REQUEST', `the body is not valid JSON${hint === null ? '' : `: ${hint}`}`),
+      );
     }
     if (request.routeOptions.config.repeatable) request.bodyText = text;
     done(null, value);
   };
   app.addContentTypeParser(
     ['application/json', 'application/x-www-form-urlencoded'],
-    { parseAs: 'string' },
+    { parseAs: 'buffer' },
     parse,
   );
-  app.addContentTypeParser('*', { parseAs: 'string' }, (request, body, done) => {
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (request, body, done) => {
     if (request.is404) return done(null, undefined);
     if (request.headers['content-type'] === undefined) return parse(request, body, done);
     done(notJson(request.headers['content-type']));

@@ -173,7 +173,7 @@ class FormFields {
 }
 
 function checkSettings(text: string): SettingsFields {
-  const settings: unknown = orNull(() => JSON.parse(text));
+  const settings: unknown = orNull(() => JSON.parse(text.trim()));
   if (!isValid(SettingsFields, settings))
     throw new ApiError(
       'BAD_REQUEST',

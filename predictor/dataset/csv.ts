@@ -3,6 +3,13 @@
  * it was measured on in a sidecar. The dataset is written in it, and whoever measured their own brings it in the same.
  * Pure.
  */
+import { columnKey, readCsv } from '../../protocols/input/csv.ts';
+import {
+  type DecimalMark,
+  decimalMarkOf,
+  isAmbiguousNumber,
+  readCellNumber,
+} from '../../protocols/input/number.ts';
 import { parseFacts } from './sidecar.ts';
 import type { CurvePoint, CurveSet, FunctionCurve } from './types.ts';
 
@@ -12,7 +19,6 @@ export type CsvOutcome =
 
 const COLUMNS = ['name', 'input_size', 'cos', 'exec_time'] as const;
 const HEADER = COLUMNS.join(',');
-const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 
 interface Row {
   readonly name: string;
@@ -24,7 +30,7 @@ interface Row {
 class BadCell extends Error {}
 
 /**
- * Rows may come in any order, points may be missing, and rows of one point are samples of it: their mean counts.
+ * Rows and columns may come in any order, points may be missing, and rows of one point are samples of it: their mean counts.
  * @param sidecar JSON with `geometry: {ways, wayBytes}`, and `mostWays` where rows go beyond it; null: 16 ways of 128 KiB
  * @returns curves by name and input size, points by ways; or a sentence that names line and column of what is wrong
  */
@@ -32,19 +38,23 @@ export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
   const found = parseFacts(sidecar);
   if (!found.ok) return found;
   const { geometry, mostWays, pagesOf } = found.value;
-  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/);
-  if (lines[0]?.trim() !== HEADER) {
-    const instead = text.trim() === '' ? 'the file is empty' : `it is "${(lines[0] ?? '').slice(0, 80)}"`;
-    return { ok: false, error: `line 1 has to be the header "${HEADER}", but ${instead}` };
-  }
+  const table = readCsv(text, COLUMNS);
+  if (!table.ok) return table;
+  const positions = COLUMNS.map((name) => table.value.columns.map(columnKey).indexOf(columnKey(name)));
+  const records = table.value.rows.map(({ line, cells }) => ({
+    line,
+    cells: positions.map((at) => cells[at]?.trim() ?? ''),
+  }));
+  const numbers = records.flatMap(({ cells }) => cells.slice(1));
+  const isPlain = table.value.delimiter === ',' && !numbers.some((cell) => cell.includes(','));
+  const mark = isPlain ? '.' : decimalMarkOf(numbers);
   const rows: Row[] = [];
-  for (const [index, line] of lines.entries()) {
-    if (index === 0 || line.trim() === '') continue;
+  for (const { line, cells } of records) {
     try {
-      rows.push(parseRow(line, mostWays));
+      rows.push(parseRow(cells, mark, mostWays));
     } catch (error) {
       if (!(error instanceof BadCell)) throw error;
-      return { ok: false, error: `line ${index + 1}, ${error.message}` };
+      return { ok: false, error: `line ${line}, ${error.message}` };
     }
   }
   if (rows.length === 0)
@@ -62,38 +72,37 @@ export function formatCurves({ curves }: CurveSet): string {
     .flatMap(({ name, inputSize, points, beyond = [] }) =>
       [...points, ...beyond]
         .sort((left, right) => left.ways - right.ways)
-        .map(({ ways, seconds }) => `${name},${inputSize},${ways},${seconds.toFixed(9)}`),
+        .map(({ ways, seconds }) => `${quote(name)},${inputSize},${ways},${seconds.toFixed(9)}`),
     );
   return `${[HEADER, ...rows].join('\n')}\n`;
 }
 
-function parseRow(line: string, maxWays: number): Row {
-  const cells = line.split(',').map((cell) => cell.trim());
-  if (line.includes('"')) throw new BadCell('column name: quotes are not understood, names have none');
-  if (cells.length !== COLUMNS.length) {
-    throw new BadCell(`column ${COLUMNS[cells.length] ?? 'exec_time'}: ${cells.length} cells instead of 4`);
-  }
+const quote = (cell: string): string => (/[",\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
+
+function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: number): Row {
   const [name = '', size = '', cos = '', time = ''] = cells;
   if (name === '') throw new BadCell('column name: it is empty');
-  const inputSize = numberIn('input_size', size);
+  // A size has no decimals, so `25.000` is suspect even where the point is the decimal mark.
+  const isSuspect = mark !== null && size.includes(mark) && isAmbiguousNumber(size);
+  const inputSize = numberIn('input_size', size, isSuspect ? null : mark);
   if (!Number.isSafeInteger(inputSize) || inputSize <= 0) {
     throw new BadCell(`column input_size: ${size} is no whole number above zero`);
   }
-  const ways = numberIn('cos', cos);
+  const ways = numberIn('cos', cos, mark);
   if (!Number.isInteger(ways) || ways < 1 || ways > maxWays) {
     throw new BadCell(
       `column cos: ${cos} is no number of ways from 1 to ${maxWays} (the sidecar tells how many there are)`,
     );
   }
-  const seconds = numberIn('exec_time', time);
+  const seconds = numberIn('exec_time', time, mark);
   if (seconds <= 0) throw new BadCell(`column exec_time: ${time} is no time above zero`);
   return { name, inputSize, ways, seconds };
 }
 
-function numberIn(column: string, cell: string): number {
-  const value = NUMBER.test(cell) ? Number(cell) : Number.NaN;
-  if (!Number.isFinite(value)) throw new BadCell(`column ${column}: "${cell.slice(0, 40)}" is no number`);
-  return value;
+function numberIn(column: string, cell: string, mark: DecimalMark | null): number {
+  const number = readCellNumber(cell, mark);
+  if (!number.ok) throw new BadCell(`column ${column}: ${number.error}`);
+  return number.value;
 }
 
 function toCurves(

@@ -1,16 +1,18 @@
 /** Curves from a file. */
+
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readText } from '../../protocols/input/text.ts';
 import { type CountedExecution, parseCounts } from '../dataset/counts-file.ts';
 import { parseCurves } from '../dataset/csv.ts';
 import type { CurveSet } from '../dataset/types.ts';
 
 /** @throws Error with a sentence that names the file, and the line where it is known */
 export async function loadCurves(path: string): Promise<CurveSet> {
-  const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const text = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
     throw new Error(`${path} can't be read: ${error.code ?? error.message}`, { cause: error });
   });
-  const sidecar = await readFile(sidecarOf(path), 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const sidecar = await readTextFile(sidecarOf(path)).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw new Error(`${sidecarOf(path)} can't be read: ${error.code ?? error.message}`, { cause: error });
   });
@@ -26,7 +28,7 @@ export async function loadCurves(path: string): Promise<CurveSet> {
 export async function loadCounts(table: string): Promise<CountedExecution[]> {
   const path = join(dirname(table), 'counts.jsonl');
   try {
-    return parseCounts(await readFile(path, 'utf8'));
+    return parseCounts(await readTextFile(path));
   } catch (error) {
     throw new Error(`${path} can't be read: ${error instanceof Error ? error.message : error}`, {
       cause: error,
@@ -35,3 +37,9 @@ export async function loadCounts(table: string): Promise<CountedExecution[]> {
 }
 
 const sidecarOf = (path: string): string => `${path.replace(/\.csv$/i, '')}.json`;
+
+async function readTextFile(path: string): Promise<string> {
+  const text = readText(await readFile(path));
+  if (!text.ok) throw new Error(`it ${text.error}`);
+  return text.value;
+}

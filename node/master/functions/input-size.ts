@@ -1,4 +1,5 @@
 /** Determines the input size of a run, on which its cache prediction depends. Pure. */
+import { readNumber } from '../../../protocols/input/number.ts';
 import type { RunFile } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
@@ -78,8 +79,10 @@ function measure(source: string, { parameters, files }: Call): Answer<number | n
 }
 
 function sizeOf(value: unknown): number | null {
-  if (typeof value === 'string')
-    return /^\d{1,15}(\.\d+)?$/.test(value) ? Math.round(Number(value)) : value.length;
+  if (typeof value === 'string') {
+    const number = readNumber(value);
+    return number.ok && number.value >= 0 && number.value < 1e15 ? Math.round(number.value) : value.length;
+  }
   if (Array.isArray(value)) return value.length;
   return typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER
     ? Math.round(value)

@@ -1,9 +1,10 @@
 /** Reads `fsched.json` from a bundle and merges the settings of the deploy request over it. */
+
+import { readJson } from '../../../protocols/input/text.ts';
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import { CONFIG_FILE, FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { readJsonText } from '../../json-text.ts';
 
 const MAX_CONFIG_BYTES = 64 * 1024;
 
@@ -14,9 +15,9 @@ export async function readConfig(
   const bytes = await files.read(CONFIG_FILE, MAX_CONFIG_BYTES + 1);
   if (bytes === null) return succeed(overrides);
   if (bytes.length > MAX_CONFIG_BYTES) return fail(`${CONFIG_FILE} exceeds ${MAX_CONFIG_BYTES / 1024} KiB`);
-  const text = readJsonText(bytes);
-  if (!text.ok) return fail(`${CONFIG_FILE} ${text.error}`);
-  const config: unknown = JSON.parse(text.value);
+  const json = readJson(bytes);
+  if (!json.ok) return fail(`${CONFIG_FILE} ${json.error}`);
+  const config = json.value.value;
   if (!isValid(FunctionConfig, config)) return fail(`${CONFIG_FILE}: ${explain(FunctionConfig, config)}`);
   const known = Object.keys(FunctionConfig.properties);
   const unknown = Object.keys(config).find((key) => key !== '$schema' && !known.includes(key));

@@ -50,7 +50,7 @@ export function toSecrets(field: Readonly<Record<string, string>> | undefined): 
 export function parseSecrets(text: string): Secret[] {
   let field: unknown = null;
   try {
-    field = JSON.parse(text);
+    field = JSON.parse(text.trim());
   } catch {
     // Refused below: the parser's own words would repeat a piece of the text.
   }

@@ -32,7 +32,7 @@ export function parseVariables(text: string): readonly Variable[] {
 
 function readObject(text: string): [string, unknown][] | undefined {
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = JSON.parse(text.trim());
     return typeof value === 'object' && value !== null && !Array.isArray(value)
       ? Object.entries(value)
       : undefined;

@@ -246,7 +246,7 @@ describe('loadConfig refuses', () => {
 
   test('a file that is missing, no JSON, or no object', async () => {
     await refuses({ flags: { config: 'missing.json' } }, 'FILE_UNREADABLE', /missing\.json/);
-    await refuses({ flags: { config: await write('{') } }, 'FILE_NOT_JSON', /isn't JSON/);
+    await refuses({ flags: { config: await write('{') } }, 'FILE_NOT_JSON', /not valid JSON/);
     await refuses({ flags: { config: await write([1]) } }, 'FILE_NOT_JSON', /write a JSON object/);
   });
 

@@ -88,33 +88,50 @@ describe('a table of curves', () => {
   test('what is wrong is told with its line and column', () => {
     const good = 'a,1,1,2';
     const cases: readonly (readonly [string, RegExp])[] = [
-      ['', /^line 1 has to be the header .* the file is empty$/],
-      ['\n\n', /^line 1 has to be the header/],
-      [`name,size,ways,time\n${good}`, /^line 1 has to be the header .*"name,size,ways,time"$/],
+      ['', /^the file is empty$/],
+      ['\n\n', /^the file is empty/],
+      [`name,size,ways,time\n${good}`, /^line 1: the header lacks input_size, cos, exec_time/],
       [`${HEADER}\n`, /^line 2 is missing: there are no curves/],
-      [`${HEADER}\n${good}\na,1,1`, /^line 3, column exec_time: 3 cells instead of 4$/],
-      [`${HEADER}\n${good},5`, /^line 2, column exec_time: 5 cells/],
-      [`${HEADER}\n"a",1,1,2`, /^line 2, column name: quotes/],
+      [`${HEADER}\n${good}\na,1,1`, /^line 3: expected 4 cells .* found 3/],
+      [`${HEADER}\n${good},5`, /^line 2: expected 4 cells .* found 5/],
+      [`${HEADER}\n"a"b,1,1,2`, /^line 2: misplaced quote/],
+      [`${HEADER}\na,25.000,1,2.5`, /^line 2, column input_size: "25.000" is ambiguous/],
+      ['name;input_size;cos;exec_time\na;1;1;1,375', /^line 2, column exec_time: "1,375" is ambiguous/],
       [`${HEADER}\n,1,1,2`, /^line 2, column name: it is empty/],
-      [`${HEADER}\n\na,big,1,2`, /^line 3, column input_size: "big" is no number$/],
+      [`${HEADER}\n\na,big,1,2`, /^line 3, column input_size: "big" is not a number$/],
       [`${HEADER}\na,0,1,2`, /^line 2, column input_size: 0 is no whole number above zero$/],
       [`${HEADER}\na,-5,1,2`, /^line 2, column input_size: -5/],
       [`${HEADER}\na,1.5,1,2`, /^line 2, column input_size: 1.5/],
       [`${HEADER}\na,1,0,2`, /^line 2, column cos: 0 is no number of ways from 1 to 16/],
       [`${HEADER}\na,1,17,2`, /^line 2, column cos: 17 is no number of ways from 1 to 16/],
       [`${HEADER}\na,1,1.5,2`, /^line 2, column cos: 1.5/],
-      [`${HEADER}\na,1,NaN,2`, /^line 2, column cos: "NaN" is no number$/],
+      [`${HEADER}\na,1,NaN,2`, /^line 2, column cos: "NaN" is not a number$/],
       [`${HEADER}\na,1,1,0`, /^line 2, column exec_time: 0 is no time above zero$/],
       [`${HEADER}\na,1,1,-1`, /^line 2, column exec_time: -1/],
-      [`${HEADER}\na,1,1,NaN`, /^line 2, column exec_time: "NaN" is no number$/],
-      [`${HEADER}\na,1,1,Infinity`, /^line 2, column exec_time: "Infinity" is no number$/],
-      [`${HEADER}\na,1,1,0x10`, /^line 2, column exec_time: "0x10" is no number$/],
-      [`${HEADER}\na,1,1,1e999`, /^line 2, column exec_time: "1e999" is no number$/],
-      [`${HEADER}\na,1,1,`, /^line 2, column exec_time: "" is no number$/],
+      [`${HEADER}\na,1,1,NaN`, /^line 2, column exec_time: "NaN" is not a number$/],
+      [`${HEADER}\na,1,1,Infinity`, /^line 2, column exec_time: "Infinity" is not a number$/],
+      [`${HEADER}\na,1,1,0x10`, /^line 2, column exec_time: "0x10" is not a number$/],
+      [`${HEADER}\na,1,1,1e999`, /^line 2, column exec_time: "1e999" is not a number$/],
+      [`${HEADER}\na,1,1,`, /^line 2, column exec_time: "" is not a number$/],
     ];
     for (const [text, error] of cases) {
       const parsed = parseCurves(text, null);
       assert.match(parsed.ok ? 'it was accepted' : parsed.error, error, text);
+    }
+  });
+
+  test('reads tables as spreadsheets, R and pandas write them', () => {
+    for (const text of [
+      '"name","input_size","cos","exec_time"\r\n"a,b","25,000","4","1.75"\r\n',
+      ',exec_time,cos,input_size,name\n0,1.75,4.0,2.5e4,"a,b"',
+      'sep=;\nMeasurements;;;\n;;;\nName;Input Size;COS;Exec Time;\na,b;25.000;4;1,75;\n;;;',
+      '\uFEFFname\tinput_size\tcos\texec_time\ra,b\t25 000\t4\t1.75\r',
+    ]) {
+      const parsed = parseCurves(text, null);
+      assert.equal(
+        parsed.ok ? formatCurves(parsed.value) : parsed.error,
+        `${HEADER}\n"a,b",25000,4,1.750000000\n`,
+      );
     }
   });
 
