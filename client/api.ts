@@ -628,6 +628,14 @@ export type Health = {
   enforcement: string;
   /** What its operator must mend. */
   troubles: Array<string>;
+  /** How this node enforces the limits of a run. */
+  limits?: {
+    memory: "cgroup" | "sampled";
+    cpus: "cgroup" | "none";
+    processes: "cgroup" | "prlimit" | "none";
+    /** Which limits do not hold, why, and what to do. */
+    warning?: string | undefined;
+  } | undefined;
   disk: {
     free_bytes: number;
     /** Kept for its log. */

@@ -163,8 +163,9 @@ export class NativeLauncher implements AsyncDisposable {
   async tries(
     isolated: Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
     environment: ProgramOrder['environment'],
+    groupFile: string | null = null,
   ): Promise<Outcome<void, Refusal | null>> {
-    const nothing = { input: null, outputLimitBytes: 0, groupFile: null, file: null };
+    const nothing = { input: null, outputLimitBytes: 0, groupFile, file: null };
     const own = { environment, ...nothing, isRemoved: false, isHeld: false, isWarm: false, countsFile: null };
     const started = await this.start({ ...isolated, ...own });
     if (!started.ok) return fail(null);

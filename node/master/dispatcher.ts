@@ -131,6 +131,7 @@ export class Dispatcher {
       sensitive: spec.sensitive,
       ...(task.warm !== undefined && { warm: task.warm }),
       ...(spec.needs?.memoryBytes !== undefined && { memoryBytes: spec.needs.memoryBytes }),
+      ...(spec.needs?.cpus !== undefined && { cpuLimit: spec.needs.cpus }),
       ...(task.entry !== undefined && { entry: task.entry }),
       ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
       ...fields.value,

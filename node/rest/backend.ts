@@ -9,6 +9,7 @@ import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '..
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import type { LogLevel, NodeId } from '../../protocols/schema/fields.ts';
 import type { StoredFile } from '../../protocols/schema/files.ts';
+import type { LimitStatus } from '../../protocols/schema/limits.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { DroppedModel, LearnedFrom, ModelVersion } from '../../protocols/schema/model.ts';
 import type { Answer, Outcome } from '../../protocols/schema/outcome.ts';
@@ -200,6 +201,7 @@ export interface RestBackend {
     readonly leaving: string | null;
     /** What its operator must mend, a clause each. */
     readonly troubles: readonly string[];
+    readonly limits?: LimitStatus | null;
     /** How its disk stands; null while that isn't known. */
     readonly room: Room | null;
     /** Programs that it started, by whether they stood ready. */

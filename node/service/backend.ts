@@ -4,6 +4,7 @@ import type { Duplex, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { LimitStatus } from '../../protocols/schema/limits.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { LearnedFrom } from '../../protocols/schema/model.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
@@ -87,6 +88,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly farewell: () => string | null;
   /** What the operator of this node must mend, a clause each. */
   readonly troubles: () => readonly string[];
+  readonly limits?: () => LimitStatus | null;
   /** How its disk stands; null while that isn't known. */
   readonly room: () => Room | null;
   /** Programs that it started, by whether they stood ready. */
@@ -192,6 +194,7 @@ export class DaemonBackend implements RestBackend {
       removed: this.#deps.isRemoved() ? REMOVED : null,
       leaving: this.#deps.farewell() ?? (this.#deps.tables.isDrained(this.#deps.mesh.id) ? DRAINED : null),
       troubles: this.#deps.troubles(),
+      limits: this.#deps.limits?.() ?? null,
       room: this.#deps.room(),
       starts: this.#deps.starts(),
       uptimeSeconds: (this.#deps.clock.monotonicMs() - this.#startedAtMs) / 1000,

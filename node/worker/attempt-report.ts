@@ -86,6 +86,8 @@ function judge(
   const { exception, problem } = ending.end.collected ?? {};
   // A stop that arrives after the exit still aborts the collection.
   const isIncomplete = problem !== undefined && (killed || cause !== null);
+  if (outOfMemoryAtBytes !== null && (exitStatus !== 0 || isIncomplete) && cause === null)
+    return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, dispatch) };
   // A program that ended by itself just before it would have been killed has its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
     if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch.timeLimitMs) };
@@ -95,7 +97,6 @@ function judge(
   if (exception !== undefined) return { state: 'failed', error: describeException(exception) };
   if (exitStatus === 0 && problem !== undefined) return { state: 'failed', error: problem };
   if (exitStatus === 0) return { state: 'succeeded', error: null };
-  if (outOfMemoryAtBytes !== null) return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes) };
   if (isNoExec) return { state: 'failed', error: NO_EXEC };
   return { state: 'failed', error: describeFailure(exitStatus, signal) };
 }
@@ -106,8 +107,10 @@ const NO_EXEC =
 const describeException = ({ type, message }: HandlerException): string =>
   message === '' ? type : `${type}: ${message}`;
 
-function describeOutOfMemory(limitBytes: number): string {
+function describeOutOfMemory(limitBytes: number, { memoryBytes }: Dispatch): string {
   const limit = `${Math.round(limitBytes / 1024 ** 2)} MiB`;
+  if (memoryBytes === limitBytes)
+    return `the program was killed because it used up the ${limit} of memory that the run requested; give it a smaller input, or raise --memory (memory_bytes)`;
   return `the program was killed because it used up the ${limit} of memory that a run may have on this node; give it a smaller input, or raise --memory-limit`;
 }
 

@@ -26,6 +26,7 @@ export interface LaunchOrder
     | 'secrets'
     | 'warm'
     | 'memoryBytes'
+    | 'cpuLimit'
     | 'traceparent'
     | 'deployment'
     | 'function'
@@ -102,7 +103,7 @@ export interface ProcessEnd {
   /** Whether it was sent SIGTERM while it still ran. @default false */
   readonly terminated?: boolean;
   readonly collected?: Collected;
-  /** The limit of all its processes together, for which the kernel killed some; null: it killed none. */
+  /** The memory limit for which it was killed; null: it was not. */
   readonly outOfMemoryAtBytes: number | null;
   /** Why it was ended for what it kept on disk; null: it wasn't. */
   readonly overDisk: string | null;

@@ -106,7 +106,9 @@ async function sumWritten(pids: readonly number[]): Promise<number> {
 }
 
 /** All descendants of the first process of each run, its group and session, and what has its user. */
-async function findMembers(runs: readonly MeasuredRun[]): Promise<ReadonlyMap<string, readonly number[]>> {
+export async function findMembers(
+  runs: readonly Pick<MeasuredRun, 'name' | 'pid' | 'uid'>[],
+): Promise<ReadonlyMap<string, readonly number[]>> {
   const processes = (await listProcesses(0))?.entries ?? [];
   const nameOf = new Map(runs.map(({ pid, name }) => [pid, name]));
   const userOf = new Map(runs.flatMap(({ uid, name }) => (uid === null ? [] : [[uid, name] as const])));

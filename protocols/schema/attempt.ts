@@ -76,6 +76,8 @@ export const Dispatch = Type.Object({
   warm: Type.Optional(Warm),
   /** Absent: what every run may use. */
   memoryBytes: Needs.properties.memoryBytes,
+  /** CPUs' worth of time. Absent: only the node's limit applies. */
+  cpuLimit: Needs.properties.cpus,
   /** That it may need to and from memory; absent: not known. */
   bandwidthBytesPerSecond: Type.Optional(amount()),
   /** Expected with 1, 2, … ways, relative to the whole cache; absent: more than it is lent would not help. */

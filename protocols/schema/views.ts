@@ -30,6 +30,7 @@ import {
   Ways,
   whole,
 } from './fields.ts';
+import { LimitStatus } from './limits.ts';
 import { Member } from './member.ts';
 
 export const DomainView = Type.Object({
@@ -139,6 +140,7 @@ export const Inspection = Type.Object({
   peers: listOf(PeerView, MAX_MEMBERS),
   capacity: Type.Object(ownNotice),
   held: Type.Array(HeldAttempt),
+  limits: Type.Optional(LimitStatus),
   digest: nullable(ClusterDigest),
   model: Type.Object({
     name: name(64),

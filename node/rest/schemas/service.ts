@@ -1,6 +1,7 @@
 /** What a node says of itself, master or not. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
+import { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { TenantName } from '../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../protocols/schema/token.ts';
 import type { RestBackend } from '../backend.ts';
@@ -21,6 +22,7 @@ const Health = named('Health', {
   master: nullable(Type.String()),
   enforcement: Type.String(),
   troubles: Type.Array(Type.String(), { description: 'What its operator must mend.' }),
+  limits: Type.Optional(LimitStatus),
   disk: nullable(
     Type.Object(
       { free_bytes: Type.Number(), reserve_bytes: Type.Number({ description: 'Kept for its log.' }) },
@@ -101,6 +103,7 @@ export function presentHealth(health: ReturnType<RestBackend['localHealth']>): H
     master: consensus.leader,
     enforcement: health.enforcement,
     troubles: [...troubles],
+    ...(health.limits && { limits: health.limits }),
     disk: room && { free_bytes: room.freeBytes, reserve_bytes: room.reserveBytes },
     uptime_seconds: health.uptimeSeconds,
   };

@@ -191,8 +191,8 @@ const newShelf = ({ taskId }: LaunchOrder): Shelf => ({
 });
 
 /** Runs alike but for what they are asked: a task's file never changes. */
-const kindOf = ({ taskId, command, cpus, memoryBytes }: LaunchOrder): string =>
-  JSON.stringify([taskId, command, cpus, memoryBytes]);
+const kindOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchOrder): string =>
+  JSON.stringify([taskId, command, cpus, cpuLimit, memoryBytes]);
 
 function remove<T>(list: T[], item: T): void {
   const index = list.indexOf(item);
