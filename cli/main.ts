@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import { printableJson, printableLines } from '../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';
+import { ERROR_PREFIX, logsToJournal } from './journal.ts';
 import { note, noteLines } from './output.ts';
 import { makeProgram } from './program.ts';
 
@@ -19,6 +20,7 @@ function report(error: unknown): number {
   // Commander has already printed its message, or the help that was asked for.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE;
   const isExpected = error instanceof CliError;
+  if (process.argv[2] === 'start' && logsToJournal(process.env)) process.stderr.write(ERROR_PREFIX);
   if (process.env.FSCHED_DEBUG) process.stderr.write(`${printableLines(inspect(error))}\n`);
   else if (process.argv.includes('--json'))
     process.stderr.write(`${printableJson(JSON.stringify(toJson(error)))}\n`);

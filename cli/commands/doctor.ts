@@ -4,13 +4,16 @@ import type { Environment } from '../../node/config/config.ts';
 import type { Finding } from '../../node/doctor/finding.ts';
 import { searchPathOf } from '../../node/search-path.ts';
 import { EXIT } from '../exit-codes.ts';
+import { localNodeConfig } from '../local-node.ts';
 import { show } from '../output.ts';
-import { configOf, type NodeFlags, withNodeOptions } from './start.ts';
+import { type NodeFlags, withNodeOptions } from './start.ts';
 
 const MORE = `
 Takes the options of "fsched start" and says what a node with them would find
 here. A line that says "missing" names what the node does without; one that
-says "failed" names what keeps it from starting, and makes the exit code 1.`;
+says "failed" names what keeps it from starting, and makes the exit code 1.
+Without --config or --data-dir it examines your running node, or else the
+packaged one (/etc/fsched/config.json) if there is one.`;
 
 export function registerDoctor(program: Command, environment: Environment): void {
   withNodeOptions(program.command('doctor'))
@@ -23,7 +26,7 @@ export function registerDoctor(program: Command, environment: Environment): void
 type Flags = NodeFlags & { readonly json?: never };
 
 async function examineMachine({ json, ...flags }: Flags, environment: Environment): Promise<void> {
-  const config = await configOf(flags, environment);
+  const config = await localNodeConfig(flags, environment);
   const { examine } = await import('../../node/doctor/doctor.ts');
   const findings = await examine(config, searchPathOf(environment), systemClock);
   const ok = findings.every(({ state }) => state !== 'failed');

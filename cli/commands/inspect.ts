@@ -25,7 +25,12 @@ export function registerInspect(program: Command, environment: Environment): voi
         .default(defaultDataDir(environment, readHost()), '$XDG_STATE_HOME/fsched'),
     )
     .option('--json', 'print the JSON that the node sent')
-    .action(inspect);
+    .action(async (target: string, flags: InspectFlags, command: Command) => {
+      if (flags.tokenFile !== undefined || command.getOptionValueSource('dataDir') !== 'default')
+        return inspect(target, flags);
+      const { localNodeConfig } = await import('../local-node.ts');
+      return inspect(target, { ...flags, dataDir: (await localNodeConfig({}, environment)).dataDir });
+    });
 }
 
 interface InspectFlags {

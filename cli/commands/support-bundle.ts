@@ -9,18 +9,19 @@ import { nodeIn } from '../../node/doctor/listeners.ts';
 import { searchPathOf } from '../../node/search-path.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
+import { localNodeConfig } from '../local-node.ts';
 import { show, showProgress } from '../output.ts';
 import { Redactor } from '../support/redactor.ts';
 import { startedAs } from '../support/running-node.ts';
 import { type Sections, sectionsOf } from '../support/sections.ts';
-import { configOf, type NodeFlags, withNodeOptions } from './start.ts';
+import { type NodeFlags, withNodeOptions } from './start.ts';
 
 const MORE = `
 For whoever helps. Works with or without a master, and while the node is down;
 of a node that runs it finds out by itself with which options it was started, so
 that --data-dir is enough. Tokens, keys and passwords are taken out, and neither
 programs nor parameters nor outputs are in it; names and addresses are. Look into
-it before you send it: tar -xzf FILE.`;
+it before you send it: tar -xzf FILE. The packaged node needs no options.`;
 
 export function registerSupportBundle(program: Command, environment: Environment): void {
   withNodeOptions(program.command('support-bundle [file]'))
@@ -33,7 +34,7 @@ export function registerSupportBundle(program: Command, environment: Environment
 type Flags = NodeFlags & { readonly json?: never };
 
 async function bundle(given: string | undefined, { json, ...flags }: Flags, environment: Environment) {
-  const asked = await configOf(flags, environment);
+  const asked = await localNodeConfig(flags, environment);
   const pid = await nodeIn(asked.dataDir);
   const started = pid === null ? null : await startedAs(pid).catch(() => null);
   const config = started?.config ?? asked;

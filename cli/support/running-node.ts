@@ -6,6 +6,7 @@ import { Command } from 'commander';
 import { type NodeConfig, readHost } from '../../node/config/config.ts';
 import { loadConfig } from '../../node/config/load.ts';
 import { type NodeFlags, withNodeOptions } from '../commands/start.ts';
+import { journalToNdjson } from '../journal.ts';
 
 const LOG_BYTES = 2 * 1024 ** 2;
 const LOG_LINES = '10000';
@@ -42,7 +43,11 @@ export async function startedAs(pid: number): Promise<Started> {
 export async function recentLog(pid: number | null): Promise<string> {
   if (pid === null) return journal(['--unit', 'fsched']);
   const place = await readlink(`/proc/${pid}/fd/2`);
-  if (place.startsWith('socket:')) return journal([`_PID=${pid}`]);
+  if (place.startsWith('socket:')) {
+    // The unit's journal also shows why earlier processes ended.
+    const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
+    return journal(groups.includes('/system.slice/fsched.service') ? ['--unit', 'fsched'] : [`_PID=${pid}`]);
+  }
   // By its descriptor, for the file may have another name by now.
   const log = `/proc/${pid}/fd/2`;
   if ((await stat(log)).isFile()) return tail(log);
@@ -50,7 +55,7 @@ export async function recentLog(pid: number | null): Promise<string> {
 }
 
 async function journal(which: readonly string[]): Promise<string> {
-  const options = ['--no-pager', '--output', 'cat', '--lines', LOG_LINES];
+  const options = ['--no-pager', '--quiet', '--output', 'cat', '--lines', LOG_LINES];
   const advice = 'add what you have of it';
   const { stdout } = await promisify(execFile)('journalctl', [...which, ...options], {
     maxBuffer: 64 * 1024 ** 2,
@@ -58,8 +63,8 @@ async function journal(which: readonly string[]): Promise<string> {
   }).catch((cause: Error) => {
     throw new Error(`journalctl can't tell the log (${cause.message.split('\n')[0]}): ${advice}`);
   });
-  if (!stdout.startsWith('{')) throw new Error(`the journal has nothing of ${which.at(-1)}: ${advice}`);
-  return stdout;
+  if (stdout.trim() === '') throw new Error(`the journal has nothing of ${which.at(-1)}: ${advice}`);
+  return journalToNdjson(stdout);
 }
 
 async function tail(path: string): Promise<string> {
