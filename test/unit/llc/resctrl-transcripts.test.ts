@@ -1,12 +1,12 @@
 /** The emulator answers as a real kernel did: every line of the recorded transcripts is played against it. */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Replay } from '../../resctrl/replay.ts';
 import { parseTranscript } from '../../resctrl/transcript.ts';
 
-const FACTS = fileURLToPath(new URL('../../../../shared/facts/resctrl/', import.meta.url));
+const FACTS = fileURLToPath(new URL('../../resctrl/transcripts/', import.meta.url));
 const NAMES = [
   ...['intel.txt', 'intel-shareable-4-closids.txt', 'amd.txt', 'cdp.txt'],
   ...['6.1-amd-4ccx', '6.1-intel-mba', '6.12-amd', '6.12-intel', '6.12-intel-cdp'].map(
@@ -19,8 +19,7 @@ const NAMES = [
 
 describe('transcripts of a real resctrl', () => {
   for (const name of NAMES) {
-    const skip = existsSync(FACTS + name) ? false : `the transcript ${name} isn't beside this clone`;
-    test(`answers every line of ${name}`, { skip }, async () => {
+    test(`answers every line of ${name}`, async () => {
       const text = readFileSync(FACTS + name, 'utf8');
       const replay = new Replay(text);
       assert.equal(replay.steps.length, text.trimEnd().split('\n').length);
