@@ -1,4 +1,5 @@
 /** What a node finds in its data directory, and makes there: the room that is kept for it, the log, files, tokens. */
+
 import { join } from 'node:path';
 import { apiTokenHash } from '../protocols/proof/token-keys.ts';
 import { systemClock, systemRandom } from './adapters.ts';
@@ -8,6 +9,12 @@ import { Ballast } from './disk/ballast.ts';
 import { DiskReserve } from './disk/reserve.ts';
 import { readSpace } from './disk/space.ts';
 import { loadIdentity } from './membership/cluster-identity.ts';
+import {
+  clearMissingLog,
+  describeMissingLog,
+  detectMissingLog,
+  wasLogMissing,
+} from './membership/missing-log.ts';
 import { loadToken } from './membership/token.ts';
 import type { Clock, Logger } from './ports.ts';
 import { BlobStore } from './store/blob-store.ts';
@@ -56,6 +63,7 @@ export async function openDataDirectory(
   { reserve, watch, makeRoom }: Disk & { readonly makeRoom: () => Promise<boolean> },
   stack: AsyncDisposableStack,
 ): Promise<DataDirectory> {
+  if (await detectMissingLog(config.dataDir)) refuseToFound(config);
   // Before all else that it keeps: it holds the lock of the data directory.
   const store = await openPatientLogStore({
     open: () => openLevelLogStore({ directory: join(config.dataDir, 'log') }),
@@ -65,6 +73,10 @@ export async function openDataDirectory(
     logger: logger.child({ room: 'disk' }),
   });
   stack.defer(() => store.close());
+  if (wasLogMissing(config.dataDir)) {
+    if ((await loadIdentity(store)) === null) refuseToFound(config);
+    else await clearMissingLog(config.dataDir);
+  }
   const token = await readJoinToken(config, store, logger);
   const apiToken = await loadApiToken(apiTokenFile(config), config.apiTokenFile === null, systemRandom);
   await warnIfOpen(apiTokenFile(config), 'API token', logger);
@@ -81,6 +93,11 @@ export async function openDataDirectory(
   );
   await shelf.start();
   return { store, token, apiToken: apiTokenHash(apiToken), shelf };
+}
+
+/** With --join, the cluster decides whether a node that lost its log may return. */
+function refuseToFound({ join: targets, dataDir }: NodeConfig): void {
+  if (targets.length === 0) throw new StartError('MEMBERSHIP', describeMissingLog(dataDir));
 }
 
 /**
