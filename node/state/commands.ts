@@ -37,7 +37,7 @@ export function decodeCommand(data: Uint8Array): Command | null {
 }
 
 /** What format 2 knows beyond format 1, as it was then: members of an address only, and no secrets. */
-function fromFormat1(command: unknown): unknown {
+export function fromFormat1(command: unknown): unknown {
   if (!isRecord(command)) return command;
   const { type, member, task, spec } = command;
   switch (type) {

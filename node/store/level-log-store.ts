@@ -53,7 +53,7 @@ import {
   termOf,
   unseal,
 } from './log-records.ts';
-import { upgradeFormat2 } from './log-upgrade.ts';
+import { upgradeFormat1, upgradeFormat2 } from './log-upgrade.ts';
 
 /** Keys that are deleted in one batch. */
 const DELETED_AT_ONCE = 10_000;
@@ -117,6 +117,10 @@ async function checkFormat(database: Database, directory: string): Promise<boole
   if (level !== null) return false;
   const format = await database.get(FORMAT_KEY);
   const found = format === undefined ? null : new TextDecoder().decode(format);
+  if (found === 'fsched-log-1') {
+    await upgradeFormat1(database);
+    return false;
+  }
   if (found === 'fsched-log-2') {
     await upgradeFormat2(database);
     return false;

@@ -1,0 +1,77 @@
+/** Data that real daemons of earlier commits wrote (compat/record.ts) is served by this build. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { startAny } from '../compat/any-daemon.ts';
+import { type Fixture, unpack } from '../compat/fixture.ts';
+import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
+
+const FORMATS = {
+  '83533c5': 'first release: log store 1, JSON commands and identity',
+  '793ead0': 'log commands 1',
+  deaa806: 'cluster identity 1',
+  '5f27f5b': 'log store 2',
+  abb8b58: 'log commands 2',
+  ebdd503: 'cluster identity 2',
+  df8b843: 'cluster key 1',
+  '22e38c2': 'log store 3, snapshot 1',
+  '6155459': 'second release',
+};
+const WITH_SECRET = ['df8b843', '6155459'];
+
+async function submit(node: DaemonProcess, size: number) {
+  const body = { function_name: 'sample', parameters: { input_size: size } };
+  return (await node.post('/submit?wait=120', body, { 'idempotency-key': `size-${size}` })).json;
+}
+
+async function assertServes(node: DaemonProcess, { responses }: Fixture): Promise<void> {
+  for (const [path, response] of Object.entries(responses))
+    assert.partialDeepStrictEqual((await node.get(path)).json, response);
+  assert.ok(`/runs/${(await submit(node, 7)).run_id}` in responses, 'the idempotency key is remembered');
+  const { mode, result } = await submit(node, 8);
+  assert.deepEqual([mode, result.stdout], ['ASSISTED', 'größe 8\n']);
+}
+
+for (const [commit, formats] of Object.entries(FORMATS)) {
+  test(`data directory of ${commit} (${formats})`, async () => {
+    using fixture = unpack(commit);
+    await using node = await startAny(BUNDLE, fixture.dataDir, ['--listen', fixture.listen]);
+    assert.equal(node.peer, fixture.peer);
+    assert.equal((await node.get('/cluster')).json.cluster_id, fixture.clusterId);
+    await assertServes(node, fixture);
+    if (WITH_SECRET.includes(commit)) assert.equal((await submit(node, 3)).result.stdout, 'sealed');
+  });
+}
+
+test('backup 1 of 108c8d9', async () => {
+  using fixture = unpack('108c8d9');
+  const restored = `${fixture.dataDir}-restored`;
+  execFileSync(process.execPath, [
+    BUNDLE,
+    'restore',
+    join(fixture.dataDir, 'backup'),
+    '--data-dir',
+    restored,
+  ]);
+  await using node = await startAny(BUNDLE, restored, ['--listen', fixture.listen]);
+  await assertServes(node, fixture);
+});
+
+test('a founder whose log was removed does not found a second cluster', async () => {
+  await using cluster = await TestCluster.of(1);
+  const node = cluster.first;
+  const { peer } = node;
+  const remove = (name: string) => rm(join(node.dataDir, name), { recursive: true });
+  await node.kill('SIGTERM');
+  await remove('log');
+  await assert.rejects(node.start(), /damaged/);
+  // That attempt left an empty log behind.
+  await remove('log.mark');
+  await assert.rejects(node.start(), /second cluster/);
+  for (const name of ['log', 'log.mark', 'missing-log']) await remove(name);
+  await assert.rejects(node.start(), /second cluster.*second cluster/s);
+  await remove('peer-key');
+  assert.notEqual((await node.start()).peer, peer);
+});

@@ -1,0 +1,65 @@
+/**
+ * Records a fixture with a real daemon of an earlier commit:
+ *
+ *     node test/compat/record.ts COMMIT [--interface] [--secret] [--snapshot] [--backup]
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempDisposable, readdir, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { startAny } from './any-daemon.ts';
+import { build, checkOut } from './checkout.ts';
+import { listInterface } from './interface.ts';
+
+const flag = { type: 'boolean' } as const;
+const { values, positionals } = parseArgs({
+  options: { interface: flag, secret: flag, snapshot: flag, backup: flag },
+  allowPositionals: true,
+});
+const [commit] = positionals;
+assert.ok(commit, 'name the commit to record');
+const target = join(import.meta.dirname, 'fixtures', commit);
+
+await using scratch = await mkdtempDisposable(join(tmpdir(), 'fsched-record-'));
+const tree = checkOut(commit, scratch.path);
+// A node dials its previous address at startup. Tests reuse this one, which nothing else listens on.
+const listen = `/ip4/127.${Buffer.from(commit.slice(0, 6), 'hex').join('.')}/tcp/8399`;
+const flags = ['--listen', listen, ...(values.snapshot ? ['--compact-after', '10'] : [])];
+await using node = await startAny(build(tree), join(scratch.path, 'data'), flags);
+
+const PROGRAM = `case $1 in
+  1) echo failed >&2; exit 3 ;;
+  2) yes | head -c 20000 ;;
+  3) cat "$FSCHED_SECRETS_DIR/word" ;;
+  *) echo "größe $1" ;;
+esac
+`;
+const secrets = values.secret ? { secrets: JSON.stringify({ word: btoa('sealed') }) } : {};
+const task = await node.upload('sample.sh', PROGRAM, { command: 'sh', ...secrets });
+const benchmark = { task_id: task, command: 'sh', input_size: 7, profiler: 'wallclock' };
+assert.equal((await node.post('/controller/task/benchmark', benchmark)).status, 200);
+const paths = [`/tasks/${task}`];
+for (const size of [1, 2, 7]) {
+  const body = { function_name: 'sample', parameters: { input_size: size } };
+  const { json } = await node.post('/submit?wait=120', body, { 'idempotency-key': `size-${size}` });
+  assert.equal(json.state, size === 1 ? 'failed' : 'succeeded', JSON.stringify(json));
+  paths.push(`/runs/${json.run_id}`);
+}
+const responses: Record<string, unknown> = {};
+for (const path of paths) responses[path] = (await node.get(path)).json;
+const clusterId = (await node.get('/cluster')).json.cluster_id;
+const recorded = { listen, peer: node.peer, clusterId, responses };
+await writeFile(join(node.dataDir, 'recorded.json'), JSON.stringify(recorded));
+
+if (values.interface) await writeFile(`${target}.txt`, `${(await listInterface(tree, node)).join('\n')}\n`);
+if (values.backup)
+  execFileSync(process.execPath, [node.bundle, 'backup', join(node.dataDir, 'backup')], {
+    env: node.environment,
+  });
+await node.kill('SIGTERM');
+
+const stored = /^(log|log\.mark|blobs|.*-key|join-token|backup|recorded\.json)$/;
+const names = (await readdir(node.dataDir)).filter((name) => stored.test(name));
+execFileSync('tar', ['-czf', `${target}.tar.gz`, '--exclude=LOG*', '-C', node.dataDir, ...names]);
