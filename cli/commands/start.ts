@@ -8,6 +8,7 @@ import { DaemonLog } from '../../node/daemon-log.ts';
 import { searchPathOf } from '../../node/search-path.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
+import { logsToJournal, withPriority } from '../journal.ts';
 import { endOnMistakes } from '../last-resort.ts';
 import { readableLine } from '../log-lines.ts';
 import { makeLogStream } from '../log-stream.ts';
@@ -150,10 +151,11 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
     import('../../node/daemon.ts'),
   ]);
   const isReadable = config.logFormat === 'pretty' || (config.logFormat === 'auto' && process.stderr.isTTY);
+  const format = isReadable ? readableLine : undefined;
   const sink = pino(
     // A line may hold what a stranger said, and be read at a terminal.
     { level: 'debug', base: { node: config.name }, hooks: { streamWrite: printableJson } },
-    makeLogStream(isReadable ? readableLine : undefined),
+    makeLogStream(logsToJournal(environment) ? withPriority(format) : format),
   );
   const logger = new DaemonLog({ level: config.logLevel }, { sink });
   // For the hour in which no master is there to ask.
