@@ -146,7 +146,7 @@ export interface NeedsFlags {
 export const withNeedsOptions = (command: Command): Command =>
   command
     .option('--memory <size>', 'memory that is kept for a run, such as 2GiB; it may use no more')
-    .option('--cpus <n>', 'CPUs that are kept for a run (default: 1)');
+    .option('--cpus <n>', 'CPUs reserved for a run, and its CPU limit (default: 1 reserved, no limit)');
 
 /** The parser of a repeatable option. */
 export const collect = (value: string, before: readonly string[] = []): readonly string[] => [

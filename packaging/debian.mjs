@@ -3,6 +3,7 @@
  *
  *     npm run package:deb [FOLDER]        fsched_VERSION_ARCHITECTURE.deb, here by default
  *
+ * FSCHED_DEB_COMPRESSION replaces xz with another type of `dpkg-deb -Z`, such as none.
  * It needs dpkg-deb, strip and gzip only. The program brings its own Node, so it depends on no version of Debian's.
  */
 import { execFileSync } from 'node:child_process';
@@ -146,7 +147,14 @@ try {
   layOutControl();
   setModes();
   const target = join(resolve(process.argv[2] ?? '.'), `fsched_${version}_${architecture}.deb`);
-  run('dpkg-deb', '--root-owner-group', '-Zxz', '--build', root, target);
+  run(
+    'dpkg-deb',
+    '--root-owner-group',
+    `-Z${process.env.FSCHED_DEB_COMPRESSION || 'xz'}`,
+    '--build',
+    root,
+    target,
+  );
   process.stderr.write(`made ${basename(target)}: ${Math.round(statSync(target).size / 1024 ** 2)} MiB\n`);
 } finally {
   rmSync(root, { recursive: true });

@@ -49,6 +49,7 @@ export const NAVIGATION: readonly Group[] = [
   }),
   groupOf('Operate', {
     Operations: 'docs/operations.md',
+    'Resource limits': 'docs/limits.md',
     Tuning: 'docs/tuning.md',
     Security: 'docs/security.md',
     'When something is wrong': 'README.md#when-something-is-wrong',

@@ -1,0 +1,7 @@
+#!/bin/sh
+# Runs as root in the virtual machine, which powers off afterwards.
+set -e
+trap 'journalctl --no-pager >/mnt/journal.log' EXIT
+dpkg --install /mnt/fsched_*.deb
+python3 -B /mnt/test_service.py --verbose -k "*$(cat /mnt/pattern)*"
+touch /mnt/passed
