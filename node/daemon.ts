@@ -74,6 +74,7 @@ import { SelfDescription } from './service/self-description.ts';
 import { TableCheck } from './service/table-check.ts';
 import { Signal } from './signal.ts';
 import { SocketOwners } from './socket-owners.ts';
+import { resultBlobs } from './state/blobs.ts';
 import { Tables } from './state/tables.ts';
 import type { ApplyResult } from './state/types.ts';
 import { BlobKeeper } from './store/blob-keeper.ts';
@@ -268,7 +269,11 @@ async function startParts(
   );
   const common = { consensus, tables, board, mesh, clock };
 
-  const history = new RunHistory({ tables });
+  const history: RunHistory = new RunHistory({
+    tables,
+    shelf,
+    ensureBlob: (sha256) => keeper.ensure(sha256),
+  });
   const masterParts = {
     history,
     ...common,
@@ -392,6 +397,7 @@ async function startParts(
       heldToken.trouble,
       reach.trouble,
       keyKeeper.trouble,
+      seat.master?.archiver.trouble ?? null,
       seat.master?.scheduler.trouble ?? null,
     ].filter((each) => each !== null);
   const identity = { name: config.name, version: VERSION };
@@ -487,6 +493,7 @@ async function startParts(
     ...{ master, worker, keys: keyKeeper, log: options.logger, meetTwin },
   });
   const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
+  tables.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
 
   await worker.start();
   await stack.use(functions).start(launcher.openRoot);

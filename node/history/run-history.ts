@@ -1,20 +1,69 @@
-/** Reads runs for the API and the master. */
+/**
+ * Reads runs from the tables and the archive. Each method looks at both in the same turn of the event loop, so it cannot
+ * miss a run that is being archived.
+ */
+import type { Segment } from '../../protocols/schema/archive.ts';
+import type { Run } from '../../protocols/schema/run.ts';
+import { hasHash, hashOf } from '../state/hash-list.ts';
 import type { Tables } from '../state/tables.ts';
 import type { RunLookup, RunLookupResult } from './lookup.ts';
+import { SegmentReader, type SegmentSource } from './segment-reader.ts';
 
 export class RunHistory implements RunLookup {
   readonly #tables: Tables;
+  readonly segments: SegmentReader;
 
-  constructor({ tables }: { readonly tables: Tables }) {
-    this.#tables = tables;
+  constructor(dependencies: SegmentSource & { readonly tables: Tables }) {
+    this.#tables = dependencies.tables;
+    this.segments = new SegmentReader(dependencies);
   }
 
   async find(id: string): Promise<RunLookupResult> {
-    const run = this.#tables.run(id);
-    return run ? { status: 'found', run } : { status: 'unknown' };
+    return this.#classify(id, await this.run(id));
   }
 
-  findMany(ids: readonly string[]): Promise<RunLookupResult[]> {
-    return Promise.all(ids.map((id) => this.find(id)));
+  async findMany(ids: readonly string[]): Promise<RunLookupResult[]> {
+    const found = await this.#search('ids', ids);
+    return ids.map((id) => this.#classify(id, found.get(id)));
+  }
+
+  /** Undefined if the run is expired or unknown. */
+  async run(id: string): Promise<Run | undefined> {
+    return this.#tables.run(id) ?? (await this.#search('ids', [id])).get(id);
+  }
+
+  /** By stored idempotency key. A new key needs no disk access. */
+  withKeys(keys: readonly string[]): Promise<ReadonlyMap<string, Run>> {
+    return this.#search('keys', keys);
+  }
+
+  #classify(id: string, run: Run | undefined): RunLookupResult {
+    if (run !== undefined) return { status: 'found', run };
+    const tenant = this.#tables.archive.expiredIn(id);
+    return tenant === null ? { status: 'unknown' } : { status: 'expired', tenant };
+  }
+
+  async #search(
+    index: keyof Pick<Segment, 'ids' | 'keys'>,
+    names: readonly string[],
+  ): Promise<Map<string, Run>> {
+    const found = new Map<string, Run>();
+    const missing = new Map<string, number>();
+    for (const name of names) {
+      const run = index === 'ids' ? this.#tables.run(name) : this.#tables.runWithKey(name);
+      if (run) found.set(name, run);
+      else missing.set(name, hashOf(name));
+    }
+    let hashes = [...missing.values()];
+    for (const segment of this.#tables.archive.segments.toReversed()) {
+      if (hashes.length === 0) break;
+      if (!hashes.some((hash) => hasHash(segment[index], hash))) continue;
+      for (const run of await this.segments.read(segment)) {
+        const name = index === 'ids' ? run.spec.id : run.spec.idempotencyKey;
+        if (name !== null && missing.delete(name)) found.set(name, run);
+      }
+      hashes = [...missing.values()];
+    }
+    return found;
   }
 }

@@ -10,6 +10,7 @@ import type { Run } from '../../protocols/schema/run.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { PendingEvent, Webhook } from '../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff, spread } from '../back-off.ts';
+import type { RunHistory } from '../history/run-history.ts';
 import type { Cancel, Clock, Logger, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
@@ -33,7 +34,8 @@ export type Post = (
 ) => Promise<Outcome<void, PostFailure>>;
 
 export interface CourierDependencies {
-  readonly tables: Pick<Tables, 'webhooks' | 'run'>;
+  readonly tables: Pick<Tables, 'webhooks'>;
+  readonly history: Pick<RunHistory, 'run'>;
   readonly vault: Pick<Vault, 'open'>;
   readonly post: Post;
   /** What is told of a run that is over, as JSON. */
@@ -121,7 +123,7 @@ export class Courier {
 
   async #tell(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
     const { tables, clock, random, logger } = this.#deps;
-    const run = tables.run(runId);
+    const run = await this.#deps.history.run(runId);
     // A backlog takes long to send. Meanwhile the webhook may be deleted, or its secret sealed under a new key.
     const webhook = tables.webhooks.get(id)?.webhook;
     if (!webhook || !tables.webhooks.isPending(id, runId)) return;

@@ -72,8 +72,8 @@ export class DeferredRuns {
     const hasSucceeded = this.#deps.tables.run(runId)?.state === 'succeeded';
     for (const id of waiting) {
       const before = this.#before.get(id);
-      before?.delete(runId);
       const isInVain = !hasSucceeded && this.#deferred.get(id)?.spec.after?.succeeded;
+      if (!isInVain) before?.delete(runId);
       if (isInVain || before?.size === 0) this.#lookAgain(id);
     }
   }
@@ -133,7 +133,18 @@ export class DeferredRuns {
   #waitsForOthers(run: Run): boolean {
     const { after, id } = run.spec;
     if (after === undefined) return false;
-    // Of one that is forgotten nobody knows more than that it is over.
+    // Feature level 1 can evict a parent. Its success counts only if this master saw it, or the run has started before.
+    const unconfirmed =
+      after.succeeded && run.attempts === 0 ? [...(this.#before.get(id) ?? runsBefore(after))] : [];
+    const expired = unconfirmed.find((each) => this.#deps.tables.run(each) === undefined);
+    if (expired !== undefined) {
+      this.#end(
+        run,
+        'cancelled',
+        `its parent run ${expired} has expired and is not known to have succeeded; submit both again`,
+      );
+      return true;
+    }
     const others = runsBefore(after).flatMap((each) => this.#deps.tables.run(each) ?? []);
     const failed = others.find((other) => isTerminal(other) && other.state !== 'succeeded');
     if (after.succeeded && failed !== undefined) {

@@ -21,6 +21,8 @@ import type { Tables } from '../state/tables.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { Admission } from './admission.ts';
+import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
+import { ArchiveWriter } from './archive/writer.ts';
 import { Autopilot, type AutopilotOptions } from './autopilot.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './background-profiler.ts';
 import { BenchmarkService } from './benchmark-service.ts';
@@ -42,7 +44,7 @@ import { type Propose, proposeTo, unavailable } from './propose.ts';
 import { Reconciler } from './reconciler.ts';
 import { ReportDesk } from './report-desk.ts';
 import type { Deed } from './requests.ts';
-import { Retention, type RetentionOptions } from './retention.ts';
+import { Retention } from './retention.ts';
 import { RunService } from './run-service.ts';
 import { RunTraces } from './run-traces.ts';
 import { ScheduleService } from './schedule-service.ts';
@@ -61,7 +63,8 @@ import { WebhookService } from './webhook-service.ts';
 export interface MasterOptions
   extends FoundingTokenOptions,
     AutopilotOptions,
-    RetentionOptions,
+    Pick<ArchiverOptions, 'keepRuns' | 'keepRunsFor'>,
+    Partial<Pick<ArchiverOptions, 'keepRunsBytes' | 'runsInMemory'>>,
     FileServiceOptions,
     BuildServiceOptions,
     BackgroundProfilerOptions {
@@ -99,6 +102,7 @@ export class Master {
   readonly #autopilot: Autopilot;
   readonly #levelRaiser: LevelRaiser;
   readonly #retention: Retention;
+  readonly archiver: Archiver;
   readonly #stragglers: Stragglers;
   readonly succession: Succession;
   readonly #putFoundingToken: () => Promise<void>;
@@ -134,6 +138,11 @@ export class Master {
       pushBlob: mesh.pushBlob.bind(mesh),
     });
     const replicate = replicator.replicate.bind(replicator);
+    const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
+    this.archiver = new Archiver(
+      { ...options, keepRunsBytes: null, runsInMemory: 2000 },
+      { ...dependencies, writer },
+    );
     // Of this master, though its node may lead again later: what is left of it then must not speak for the next.
     const own = consensus.status().term;
     const term = (): number => own;
@@ -149,6 +158,7 @@ export class Master {
     this.scheduler = new Scheduler(options, {
       ...dependencies,
       ...{ self: mesh.id, dispatcher, propose, term, expected },
+      backpressure: () => this.archiver.backpressure,
       awaitsBuild: (spec) => this.functions.holds(spec),
     });
     this.tasks = new TaskService(options, { ...dependencies, shelf, replicate, propose, vault });
@@ -162,6 +172,7 @@ export class Master {
       ...dependencies,
       scheduler: this.scheduler,
       planner: this.planner,
+      writer,
       vault,
     });
     const forBenchmarks = {
@@ -175,7 +186,7 @@ export class Master {
     };
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
     this.#backgroundProfiler = new BackgroundProfiler(options, forBenchmarks);
-    this.files = new FileService(options, { ...dependencies, replicate, propose });
+    this.files = new FileService(options, { ...dependencies, writer, replicate, propose });
     this.functions = createFunctions(options, {
       ...forBenchmarks,
       tasks: this.tasks,
@@ -236,6 +247,7 @@ export class Master {
     this.trainer.stop();
     this.#vault.stop();
     this.succession.stop();
+    this.archiver.stop();
     this.#retention.stop();
     this.#autopilot.stop();
     this.#stragglers.stop();
@@ -329,7 +341,7 @@ export class Master {
   }
 
   async cancel(id: string): Promise<Answer<Run>> {
-    const run = this.#deps.tables.run(id);
+    const run = this.#deps.tables.run(id) ?? (await this.#deps.history.run(id));
     if (!run) return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
     const outcome = await this.#propose({ type: 'run-cancel', runId: id, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);

@@ -29,9 +29,10 @@ export async function storeOutput(
   captured: CapturedOutput,
   shelf: WritableShelf,
   replicate: (sha256: string) => Promise<Answer<void>>,
+  inlineBytes = INLINE_OUTPUT_BYTES,
 ): Promise<Answer<Output>> {
   const { bytes, truncated } = captured;
-  if (bytes.byteLength <= INLINE_OUTPUT_BYTES) return { ok: true, value: inline(bytes, truncated) };
+  if (bytes.byteLength <= inlineBytes) return { ok: true, value: inline(bytes, truncated) };
   const stored = await shelf.ingest(Readable.from([bytes]), bytes.byteLength, { mayUseReserve: true });
   if (!stored.ok) return { ok: false, error: { code: 'UNAVAILABLE', message: stored.error.message } };
   const replicated = await replicate(stored.value.sha256);

@@ -3,12 +3,13 @@
 import type { WritableShelf } from '../../protocols/blob/index.ts';
 import type { AttemptReport, AttemptResult, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
 import type { Command } from '../../protocols/schema/command.ts';
+import { supports } from '../../protocols/schema/features.ts';
 import type { ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Answer } from '../../protocols/schema/outcome.ts';
 import { isPlaced, type Run, type RunResult } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../ports.ts';
-import { startRun } from '../state/run-lifecycle.ts';
+import { retryAfterMs, startRun } from '../state/run-lifecycle.ts';
 import type { Tables } from '../state/tables.ts';
 import type { OutputIntake } from './files/output-intake.ts';
 import { storeOutput } from './outputs.ts';
@@ -35,6 +36,8 @@ const AGAIN: ControlResponse = { type: 'not-master', master: null };
 
 /** Files that a report can have: each stream is one if it is large. */
 const FILES_OF_A_REPORT = 2;
+/** A run stays in memory with all its attempts until it finishes, so less of their output is inline. */
+const RETRIED_INLINE_BYTES = 1024;
 
 /** What reports of one attempt have stored, while it isn't over. */
 interface Stored {
@@ -125,7 +128,10 @@ export class ReportDesk {
     }
     const files = this.#filesOf(from, report);
     if (files.size > FILES_OF_A_REPORT) return STALE;
-    const result = report.result && (await this.#store(report.result, files));
+    const isRetried =
+      supports(this.#deps.tables.featureLevel, 'runHistory') && retryAfterMs(current, report) !== null;
+    const inlineBytes = isRetried ? RETRIED_INLINE_BYTES : undefined;
+    const result = report.result && (await this.#store(report.result, files, inlineBytes));
     if (result && !result.ok) {
       this.#deps.logger.warn({ run: runId, reason: result.error.message }, 'run output not stored yet');
       return AGAIN;
@@ -185,15 +191,15 @@ export class ReportDesk {
     this.#sweepAt = 2 * this.#stored.size + 1;
   }
 
-  async #store(result: AttemptResult, files: Set<string>): Promise<Answer<RunResult>> {
+  async #store(result: AttemptResult, files: Set<string>, inlineBytes?: number): Promise<Answer<RunResult>> {
     const { shelf, replicate } = this.#deps;
     const onStored = (sha256: string) => {
       files.add(sha256);
       return replicate(sha256);
     };
-    const stdout = await storeOutput(result.stdout, shelf, onStored);
+    const stdout = await storeOutput(result.stdout, shelf, onStored, inlineBytes);
     if (!stdout.ok) return stdout;
-    const stderr = await storeOutput(result.stderr, shelf, onStored);
+    const stderr = await storeOutput(result.stderr, shelf, onStored, inlineBytes);
     if (!stderr.ok) return stderr;
     return { ok: true, value: { ...result, stdout: stdout.value, stderr: stderr.value } };
   }

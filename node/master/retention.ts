@@ -1,4 +1,6 @@
-/** Has the tables forget runs that were over long ago, or are too many. By which clock is up to the master alone. */
+/** Retention at feature level 1, for all tenants together. From level 2 on, `archive/archiver.ts` applies it. */
+
+import { supports } from '../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
@@ -13,7 +15,7 @@ export interface RetentionOptions {
 }
 
 export interface RetentionDependencies {
-  readonly tables: Pick<Tables, 'runs'>;
+  readonly tables: Pick<Tables, 'runs' | 'featureLevel'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -40,6 +42,7 @@ export class Retention {
     const { keepRuns, keepRunsFor } = this.#options;
     const keep = keepRuns ?? MAX_KEPT_RUNS;
     const { tables, propose, clock } = this.#deps;
+    if (supports(tables.featureLevel, 'runHistory')) return;
     const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, clock.nowMs() - keepRunsFor);
     const over = [...tables.runs()].filter(isTerminal);
     const isDue = over.length > keep || over.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);

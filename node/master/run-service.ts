@@ -8,13 +8,15 @@ import { type Mode, type Run, type RunChoice, type RunSpec, runsBefore } from '.
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import type { RunHistory } from '../history/run-history.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock, Random } from '../ports.ts';
 import { isAfter } from '../state/inputs.ts';
 import type { Tables } from '../state/tables.ts';
+import type { ArchiveWriter } from './archive/writer.ts';
 import { requireFeature } from './feature-level.ts';
 import { type CallRequest, type FunctionCall, prepareCall } from './functions/function-call.ts';
-import { storedKey } from './idempotency-keys.ts';
+import { resolveKey } from './idempotency-keys.ts';
 import { resolveFunction } from './names.ts';
 import type { ExecuteRequest, RunRequest, SubmitRequest } from './requests.ts';
 import { type Compare, comparedInput, comparedNeeds, firstOf, sameOrConflict } from './run-comparison.ts';
@@ -29,6 +31,8 @@ export interface RunServiceOptions {
 
 export interface RunServiceDependencies {
   readonly tables: Tables;
+  readonly history: Pick<RunHistory, 'withKeys'>;
+  readonly writer: Pick<ArchiveWriter, 'holdParents'>;
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly scheduler: Pick<Scheduler, 'admit'>;
   readonly planner: Pick<WayPlanner, 'plan'>;
@@ -84,12 +88,16 @@ export class RunService {
       });
     // Before its task is looked for, which may have been deleted since.
     const { within = null } = request;
-    const key = storedKey(this.#deps.tables, request.idempotencyKey, {
+    const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
       namespace: within,
       owns: (owner) => within === null || isWithin(owner, within),
     });
-    const repeated = this.#repeated(key, changed);
-    if (repeated) return repeated;
+    if (!keyed.ok) return keyed;
+    const { key, run: repeated } = keyed.value;
+    if (repeated) return sameOrConflict(repeated, changed);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
     const task = taskOf(this.#deps.tables, request);
     if (!task) return unknownTask(request.taskId);
     const call = this.#prepare(task, request);
@@ -97,7 +105,7 @@ export class RunService {
     const plan = this.#plan(task, call.value, request.maxSlowdown);
     if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
     const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-    return this.#admit({ ...spec, ...(request.race && { race: true }) }, request.secrets, changed);
+    return await this.#admit({ ...spec, ...(request.race && { race: true }) }, request.secrets, changed);
   }
 
   /** As `run`, but a function that was never benchmarked runs too, with an equal share of a domain. */
@@ -151,12 +159,16 @@ export class RunService {
         race: race === spec.race,
         ...comparedNeeds(spec, needs),
       });
-    const key = storedKey(tables, request.idempotencyKey, {
+    const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
       namespace: tenant === DEFAULT_TENANT ? null : tenant,
       owns: (owner) => owner === tenant,
     });
-    const repeated = this.#repeated(key, changed);
-    if (repeated) return repeated;
+    if (!keyed.ok) return keyed;
+    const { key, run: repeated } = keyed.value;
+    if (repeated) return sameOrConflict(repeated, changed);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
     if (!isTenant(tables, tenant)) return unknownTenant(tenant);
     if (!resolved.ok) return resolved;
     const task = resolved.value;
@@ -175,25 +187,28 @@ export class RunService {
     const plan = this.#plan(task, call.value, request.maxSlowdown);
     const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
     const own = { ...planned, ...urgency, ...needsOf(task, needs) };
-    return this.#admit(own, request.secrets, changed);
+    return await this.#admit(own, request.secrets, changed);
   }
 
   /** One measurement of a benchmark. */
-  measure(
+  async measure(
     request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,
     plan: MeasurePlan,
   ): Promise<Answer<Run>> {
     const task = this.#deps.tables.task(request.taskId);
-    if (!task) return Promise.resolve(unknownTask(request.taskId));
+    if (!task) return unknownTask(request.taskId);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
     const call = this.#prepare(task, request);
-    if (!call.ok) return Promise.resolve(call);
+    if (!call.ok) return call;
     const spec = this.#spec(
       task,
       call.value,
       { ...request, idempotencyKey: null },
       { mode: 'INOP', ways: plan.ways, choice: null, sensitive: true },
     );
-    return this.#deps.scheduler.admit({ ...spec, ...plan, purpose: 'benchmark' });
+    return await this.#deps.scheduler.admit({ ...spec, ...plan, purpose: 'benchmark' });
   }
 
   #prepare(task: Task, request: CallRequest): Answer<FunctionCall> {
@@ -229,12 +244,6 @@ export class RunService {
       ...needsOf(task),
       ...(request.traceparent !== undefined && { traceparent: request.traceparent }),
     };
-  }
-
-  #repeated(key: string | null, changed: Compare): Answer<Run> | null {
-    const run = key === null ? undefined : this.#deps.tables.runWithKey(key);
-    if (!run) return null;
-    return sameOrConflict(run, changed);
   }
 
   /**

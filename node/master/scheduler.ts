@@ -80,6 +80,8 @@ export interface SchedulerDependencies {
   readonly expected: CrowdingDependencies['expected'];
   /** Why a run has to wait for its dependencies to be built; null if it does not. */
   readonly awaitsBuild?: (spec: RunSpec) => string | null;
+  /** Why no new run is accepted now; null if it is. */
+  readonly backpressure?: () => string | null;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -218,6 +220,8 @@ export class Scheduler {
 
   /** Commits a new run, placed or waiting. */
   async admit(spec: RunSpec): Promise<Answer<Run>> {
+    const refusal = this.#deps.backpressure?.();
+    if (refusal) return fail({ code: 'UNAVAILABLE', message: refusal, retryAfterSeconds: 5 });
     const candidate = createRun(spec, null);
     const assignment =
       spec.after === undefined && !this.#deps.awaitsBuild?.(spec) ? this.#placeNow(candidate) : null;

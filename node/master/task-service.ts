@@ -43,6 +43,7 @@ export interface TaskServiceDependencies {
     | 'profiles'
     | 'runs'
     | 'files'
+    | 'archive'
     | 'featureLevel'
   >;
   readonly board: Pick<CapacityBoard, 'get'>;

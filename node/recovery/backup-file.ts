@@ -12,6 +12,7 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import Type, { type TSchema } from 'typebox';
+import { runCount } from '../../protocols/schema/archive.ts';
 import {
   ClusterId,
   moment,
@@ -72,6 +73,8 @@ export interface Backup {
 export interface BackupSummary extends BackupHead {
   readonly tasks: number;
   readonly runs: number;
+  /** Archived runs whose segment no member had. Absent if there are none. */
+  readonly missingRuns?: number;
   /** Names of tasks whose file no member had. */
   readonly withoutFile: readonly string[];
   /** Names of tasks with secrets, which are sealed under a key that isn't in the backup. */
@@ -151,10 +154,15 @@ export async function readBackup(
 
 export function summaryOf({ head, tables, files }: Backup): BackupSummary {
   const tasks = tables.tasks();
+  const missingRuns = tables.archive.segments.reduce(
+    (sum, each) => sum + (files.has(each.sha256) ? 0 : runCount(each)),
+    0,
+  );
   return {
     ...head,
+    ...(missingRuns > 0 && { missingRuns }),
     tasks: tasks.length,
-    runs: [...tables.runs()].length,
+    runs: [...tables.runs()].length + tables.archive.runCount,
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
     withSecrets: tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name),
   };

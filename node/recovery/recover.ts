@@ -90,7 +90,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     lastIndex,
     uncommitted: Math.max(0, lastIndex - Math.max(hardState.commitIndex, image?.at.index ?? 0)),
     tasks: tables.tasks().length,
-    runs: [...tables.runs()].length,
+    runs: [...tables.runs()].length + tables.archive.runCount,
     removed: others.map(({ id, name }) => ({ id, name })),
     withoutFile,
     salvage,

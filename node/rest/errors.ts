@@ -2,6 +2,7 @@
 import type { Duplex } from 'node:stream';
 import { type Answer, type ApiFailure, FAILURE_STATUS } from '../../protocols/schema/outcome.ts';
 import { printable } from '../../protocols/schema/text.ts';
+import { ArchiveUnavailableError } from '../history/lookup.ts';
 
 /** Every code that this API answers, with its status. */
 export const STATUS_OF = {
@@ -85,6 +86,8 @@ const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> =
 /** The client's view of anything thrown; null when it is our fault and the cause is for the log only. */
 export function toApiError(error: unknown): ApiError | null {
   if (error instanceof ApiError) return error;
+  if (error instanceof ArchiveUnavailableError)
+    return failureToError({ code: 'UNAVAILABLE', message: error.message });
   if (!(error instanceof Error)) return null;
   const { code, statusCode } = error as Error & { code?: unknown; statusCode?: unknown };
   const known = typeof code === 'string' ? fastifyErrors[code] : undefined;

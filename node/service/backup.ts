@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { Clock, Logger } from '../ports.ts';
 import { type BackupFile, writeBackup } from '../recovery/backup-file.ts';
@@ -11,8 +12,8 @@ import { VERSION } from '../version.ts';
 
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
-  readonly tables: Pick<Tables, 'snapshot'>;
-  readonly keeper: Pick<BlobKeeper, 'named' | 'ensure'>;
+  readonly tables: Pick<Tables, 'snapshot' | 'archive'>;
+  readonly keeper: Pick<BlobKeeper, 'named' | 'ensure' | 'blobsIn'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
   readonly clusterId: () => string | null;
   readonly clock: Clock;
@@ -24,7 +25,8 @@ export function openBackup(dependencies: BackupDependencies): Readable {
   const { appliedIndex: index, term } = consensus.status();
   const head = { clusterId: clusterId(), version: VERSION, index, term, takenAtMs: clock.nowMs() };
   // Both are of this moment, however late they are read.
-  const content = writeBackup(head, inTurns(tables.snapshot()), filesOf(keeper.named(), dependencies));
+  const names = withArchived(keeper.named(), tables.archive.segments, keeper);
+  const content = writeBackup(head, inTurns(tables.snapshot()), filesOf(names, dependencies));
   const backup = Readable.from(content);
   // Whoever takes it sees only that it breaks off.
   backup.on('error', (err) => logger.error({ err }, 'backup failed'));
@@ -39,12 +41,26 @@ async function* inTurns(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array
   }
 }
 
+/** Adds the blobs of archived runs, each once. The summary of the backup reports a missing segment. */
+async function* withArchived(
+  names: Set<string>,
+  segments: readonly Segment[],
+  keeper: BackupDependencies['keeper'],
+): AsyncGenerator<string> {
+  yield* names;
+  for (const segment of segments)
+    for (const { sha256 } of (await keeper.blobsIn(segment)) ?? []) {
+      if (!names.has(sha256)) yield sha256;
+      names.add(sha256);
+    }
+}
+
 /** Those that some member has, this node first. */
 async function* filesOf(
-  names: ReadonlySet<string>,
+  names: AsyncIterable<string>,
   { keeper, shelf, logger }: BackupDependencies,
 ): AsyncGenerator<BackupFile> {
-  for (const sha256 of names) {
+  for await (const sha256 of names) {
     const file = (await keeper.ensure(sha256)) ? await shelf.open(sha256) : null;
     if (file === null) {
       logger.warn({ sha256 }, 'backup lacks a file that no member has');

@@ -4,19 +4,21 @@ import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { RunFilter, RunPage } from '../rest/backend.ts';
 import type { Cursor } from '../rest/schemas/pages.ts';
 
-interface Page extends Omit<RunPage, 'runs'> {
+export interface Page extends Omit<RunPage, 'runs'> {
   /** Newest first. */
   readonly runs: readonly Run[];
 }
 
+export const matchesFilter = (run: Run, filter: RunFilter): boolean =>
+  // Second attempts are told of with their runs.
+  run.spec.rivalOf === undefined &&
+  (filter.state === null || run.state === filter.state) &&
+  (filter.taskId === null || run.spec.taskId === filter.taskId) &&
+  (filter.within === null || isWithin(tenantOf(run.spec), filter.within));
+
 /** @param all all runs, in the order of their creation */
 export function pageOfRuns(all: readonly Run[], filter: RunFilter): Page {
-  const isWanted = (run: Run): boolean =>
-    // Second attempts are told of with their runs.
-    run.spec.rivalOf === undefined &&
-    (filter.state === null || run.state === filter.state) &&
-    (filter.taskId === null || run.spec.taskId === filter.taskId) &&
-    (filter.within === null || isWithin(tenantOf(run.spec), filter.within));
+  const isWanted = (run: Run): boolean => matchesFilter(run, filter);
   const wanted = all.filter(isWanted);
   const left = filter.after === null ? wanted : olderThan(all, filter.after).filter(isWanted);
   const runs = left.slice(-filter.limit).reverse();

@@ -1,4 +1,6 @@
 /** The blobs that the replicated state refers to. Replication, garbage collection, backups and quotas use this. */
+
+import type { Command } from '../../protocols/schema/command.ts';
 import type { BlobRef, RunFile } from '../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../protocols/schema/run.ts';
 import type { Task } from '../../protocols/schema/task.ts';
@@ -13,17 +15,36 @@ export function dependencyBlobs({ deployment }: Pick<Task, 'deployment'>): reado
 export const retainedFiles = (run: Run): readonly RunFile[] =>
   isTerminal(run) ? outputFiles(run) : (run.spec.inputs ?? []).filter((input) => 'sha256' in input);
 
+/** Logs and return values that are too large for the record, from all attempts. */
+export const logAndValueBlobs = ({
+  result,
+  earlierAttempts = [],
+}: Pick<Run, 'result' | 'earlierAttempts'>): readonly BlobRef[] =>
+  [
+    result?.stdout,
+    result?.stderr,
+    result?.value,
+    ...earlierAttempts.flatMap((each) => [each.result?.stdout, each.result?.stderr]),
+  ].filter((output) => output !== undefined && 'sha256' in output);
+
+export const runBlobs = (run: Run): readonly BlobRef[] => [...logAndValueBlobs(run), ...retainedFiles(run)];
+
+/** The blobs that a command commits and that `referencedBlobs` may soon stop listing. */
+export function resultBlobs(command: Command): readonly BlobRef[] {
+  if (command.type === 'runs-archive') return command.add === null ? [] : [command.add];
+  if (command.type !== 'run-finish' && command.type !== 'run-result') return [];
+  return [...logAndValueBlobs(command), ...(command.result?.files ?? [])];
+}
+
+/** Lists segments, but not the blobs of the runs in them: `BlobKeeper` reads those from disk. */
 export function* referencedBlobs(
-  tables: Pick<Tables, 'tasks' | 'models' | 'runs' | 'files'>,
+  tables: Pick<Tables, 'tasks' | 'models' | 'runs' | 'files' | 'archive' | 'pinnedRuns'>,
 ): Generator<BlobRef> {
   yield* tables.tasks();
   yield* tables.models.versions;
   yield* tables.tasks().flatMap(dependencyBlobs);
-  for (const run of tables.runs()) {
-    const { stdout, stderr, value } = run.result ?? {};
-    for (const output of [stdout, stderr, value])
-      if (output !== undefined && 'sha256' in output) yield output;
-    yield* retainedFiles(run);
-  }
+  yield* tables.archive.segments;
+  for (const run of tables.runs()) yield* runBlobs(run);
+  for (const run of tables.pinnedRuns()) yield* runBlobs(run);
   yield* tables.files.all();
 }

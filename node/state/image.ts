@@ -5,6 +5,7 @@
  */
 
 import Type from 'typebox';
+import { HashList, Segment } from '../../protocols/schema/archive.ts';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
 import { FeatureLevel } from '../../protocols/schema/features.ts';
@@ -16,7 +17,6 @@ import {
   NodeId,
   nullable,
   RunId,
-  sentence,
   TaskId,
   type Value,
   whole,
@@ -24,13 +24,13 @@ import {
 import { StoredFile } from '../../protocols/schema/files.ts';
 import { Member } from '../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../protocols/schema/model.ts';
-import { Run, RunTime } from '../../protocols/schema/run.ts';
+import { KeptRun, RunTime } from '../../protocols/schema/run.ts';
 import { ScheduleState } from '../../protocols/schema/schedule.ts';
 import { KeyId } from '../../protocols/schema/secret.ts';
 import { Profile, Task } from '../../protocols/schema/task.ts';
-import { Tenant, TenantAccount } from '../../protocols/schema/tenant.ts';
+import { Tenant, TenantAccount, TenantName } from '../../protocols/schema/tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../protocols/schema/token.ts';
-import { WebhookState } from '../../protocols/schema/webhook.ts';
+import { WebhookId, WebhookState } from '../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
 import { recordBytes } from './record-size.ts';
 
@@ -38,14 +38,12 @@ const FORMAT = 1;
 /** Of a chunk, about: a few milliseconds of work. */
 const CHUNK_ROWS = 64;
 const CHUNK_BYTES = 256 * 1024;
+const LISTED_ENTRY_BYTES = 64;
 /** Ids of runs in one row. */
 export const IDS_A_ROW = 1_000;
 
 const row = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), ...properties });
-
-/** The state machine puts the count of attempts behind a reason that may be as long as its own bound. */
-const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence({ maxLength: 131_072 })) });
 
 export const Row = Type.Union([
   row('versions', { versions: TableVersions }),
@@ -83,10 +81,15 @@ export const Row = Type.Union([
   row('removal', { id: NodeId, atMs: moment(), tokens: whole() }),
   row('tenant', { tenant: Tenant }),
   row('tenant-account', { account: TenantAccount }),
+  row('segment', { segment: Segment }),
+  row('expired-runs', { tenant: TenantName, ids: HashList }),
+  row('pinned-run', { run: KeptRun }),
   row('audit', { entry: AuditEntry }),
   row('file', { file: StoredFile }),
   row('schedule', { state: ScheduleState }),
   row('webhook', { state: WebhookState }),
+  /** Continues the pending events of a webhook. Absent at level 1. */
+  row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
 ]);
 export type Row = Value<typeof Row>;
@@ -129,7 +132,9 @@ function encodeChunk(rows: readonly Row[]): Uint8Array {
 
 /** What can make a row large. */
 function weightOf(each: Row): number {
-  if (each.type !== 'run') return 0;
+  if (each.type === 'webhook-events') return CHUNK_BYTES;
+  if (each.type === 'segment') return each.segment.listed.length * LISTED_ENTRY_BYTES;
+  if (each.type !== 'run' && each.type !== 'pinned-run') return 0;
   const { spec } = each.run;
   const secrets = spec.secrets.reduce((sum, { sealed }) => sum + (sealed?.box.length ?? 0), 0);
   return recordBytes(each.run) + secrets + (spec.parameters?.length ?? 0);

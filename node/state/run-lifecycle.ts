@@ -69,7 +69,10 @@ export function finishRun(run: Run, step: Step<'run-finish'>): Run | null {
 }
 
 /** How long after a failure of its program a run is tried again; null: it is not. */
-function retryAfterMs({ spec, retried = 0 }: Run, { state, result }: Step<'run-finish'>): number | null {
+export function retryAfterMs(
+  { spec, retried = 0 }: Run,
+  { state, result }: Pick<Run, 'state'> & { readonly result: { readonly exitStatus: number } | null },
+): number | null {
   const { retry } = spec;
   if (retry === undefined || retried >= retry.times) return null;
   const isMeant =

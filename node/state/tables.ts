@@ -5,9 +5,10 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { ArchiveChange } from '../../protocols/schema/archive.ts';
 import type { TableVersions } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
-import { advertisedLevel, BASE_LEVEL } from '../../protocols/schema/features.ts';
+import { advertisedLevel, BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../protocols/schema/fields.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import { isTerminal, MAX_KEPT_RUNS, type Run } from '../../protocols/schema/run.ts';
@@ -17,6 +18,8 @@ import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { NodeId, Restoration, StateMachine } from '../consensus/types.ts';
 import type { Cancel } from '../ports.ts';
 import { ActiveRuns } from './active-runs.ts';
+import { ArchiveTable, revisionsOf, withoutFiles } from './archive.ts';
+import { type AttemptEnd, recordAttempt } from './attempts.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { decodeCommand } from './commands.ts';
@@ -92,7 +95,7 @@ export class Tables implements StateMachine<ApplyResult> {
   readonly #active = new ActiveRuns();
   readonly #finished = new Set<string>();
   /** The next that is forgotten. It stays where it is: a new iterator would first pass all that were deleted. */
-  readonly #oldest = this.#finished.values();
+  #oldest: Iterator<string, undefined> | null = null;
   readonly #runByKey = new Map<string, string>();
   readonly #runTimes = new RunTimeTable();
   readonly #models = new ModelTable();
@@ -103,6 +106,7 @@ export class Tables implements StateMachine<ApplyResult> {
   readonly #schedules = new ScheduleTable();
   readonly #webhooks = new WebhookTable();
   readonly #files = new FileTable();
+  readonly #archive = new ArchiveTable();
   readonly #versions = { ...NO_CHANGES };
   readonly #listeners = new Set<AppliedListener>();
   readonly #replaced = new Set<(index: number) => void>();
@@ -154,6 +158,8 @@ export class Tables implements StateMachine<ApplyResult> {
     this.#schedules.clear();
     this.#webhooks.clear();
     this.#files.clear();
+    this.#archive.clear();
+    this.#oldest = null;
     Object.assign(this.#versions, NO_CHANGES);
     this.#finishedBytes = 0;
     this.#featureLevel = BASE_LEVEL;
@@ -182,7 +188,8 @@ export class Tables implements StateMachine<ApplyResult> {
       ...idRows,
       ...this.#audit.rows(),
       ...this.#schedules.rows(),
-      ...this.#webhooks.rows(),
+      ...this.#webhooks.rows(this.#hasHistory),
+      ...this.#archive.rows(),
       ...this.#files.rows(),
     ]);
   }
@@ -255,10 +262,30 @@ export class Tables implements StateMachine<ApplyResult> {
   profiles(taskId: string): readonly Profile[] {
     return [...(this.#profiles.get(taskId)?.values() ?? [])];
   }
+  /** Unfinished runs, their parents and recently finished runs. `RunHistory` also finds archived ones. */
   run(id: string): Run | undefined {
-    return this.#runs.get(id);
+    return this.#runs.get(id) ?? this.#archive.pinned.get(id);
   }
-  /** All kept runs, in the order of their creation. */
+  /** Finished runs that are not archived, in the order in which they finished. */
+  *finishedRuns(): Generator<Run> {
+    for (const id of this.#finished) {
+      const run = this.#runs.get(id);
+      if (run) yield run;
+    }
+  }
+  get finishedSize(): { readonly count: number; readonly bytes: number } {
+    return { count: this.#finished.size, bytes: this.#finishedBytes };
+  }
+  get archive(): Pick<ArchiveTable, 'segments' | 'runCount' | 'expiredIn'> {
+    return this.#archive;
+  }
+  pinnedRuns(): Iterable<Run> {
+    return this.#archive.pinned.values();
+  }
+  get #hasHistory(): boolean {
+    return supports(this.#featureLevel, 'runHistory');
+  }
+  /** The runs that are not archived, in the order of their creation. */
   runs(): IterableIterator<Run> {
     return this.#runs.values();
   }
@@ -323,6 +350,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const isUnused = this.#tasks.size === 0 && this.#runs.size === 0 && this.#tokens.hasOnlyFounding;
     return (
       isUnused &&
+      this.#archive.isEmpty &&
       this.#members.size <= 1 &&
       [this.#schedules, this.#webhooks, this.#files].every((table) => table.isEmpty)
     );
@@ -339,6 +367,7 @@ export class Tables implements StateMachine<ApplyResult> {
     // Nodes that don't know these yet have the same while there are none.
     for (const table of [this.#tenants, this.#schedules, this.#webhooks, this.#files])
       if (!table.isEmpty) tables.push(table);
+    if (!this.#archive.isEmpty) tables.push(this.#archive);
     tables.push(...this.#levelRows());
     return createHash('sha256').update(JSON.stringify(tables, inOrder)).digest('hex');
   }
@@ -399,6 +428,14 @@ export class Tables implements StateMachine<ApplyResult> {
         break;
       case 'schedule':
         this.#schedules.restore(row);
+        break;
+      case 'segment':
+      case 'expired-runs':
+      case 'pinned-run':
+        this.#archive.restore(row);
+        break;
+      case 'webhook-events':
+        this.#webhooks.restoreEvents(row);
         break;
       case 'webhook':
         this.#webhooks.restore(row);
@@ -498,7 +535,7 @@ export class Tables implements StateMachine<ApplyResult> {
       case 'run-finish':
         return this.#finishRun(command);
       case 'run-requeue':
-        return this.#stepRun(command.runId, (run) => requeueRun(run, command));
+        return this.#stepRun(command.runId, (run) => this.#endAttempt(run, command));
       case 'run-cancel':
         return this.#stepRun(command.runId, (run) => cancelRun(run, command));
       case 'run-result':
@@ -507,6 +544,14 @@ export class Tables implements StateMachine<ApplyResult> {
         return this.#stepRun(command.runId, (run) => expireRun(run, command));
       case 'runs-forget':
         return this.#forgetRuns(command);
+      case 'runs-archive':
+        return this.#archiveRuns(command);
+      case 'run-pin':
+        this.#archive.pinned.set(command.run.spec.id, command.run);
+        return this.#changed('runs');
+      case 'runs-unpin':
+        for (const id of command.runIds) this.#archive.pinned.delete(id);
+        return this.#changed('runs');
       case 'schedule-put':
         return this.#schedules.put(command.schedule) ? this.#changed('tasks') : EXISTS;
       case 'schedule-pause':
@@ -553,8 +598,20 @@ export class Tables implements StateMachine<ApplyResult> {
   #raiseLevel({ level, members }: Extract<Command, { type: 'feature-level' }>): ApplyResult {
     const checked = new Set(members);
     if (level <= this.#featureLevel || this.members().some(({ id }) => !checked.has(id))) return STALE;
+    if (!this.#hasHistory && supports(level, 'runHistory')) this.#beginHistory();
     this.#featureLevel = level;
     return OK;
+  }
+
+  /** Later serials are versions of the run table, which exceed the number of runs. */
+  #beginHistory(): void {
+    // An iterator that stands still retains every backing store that its set has had since.
+    this.#oldest = null;
+    for (const [serial, run] of [...this.#runs.values()].entries()) {
+      const next = { ...run, serial };
+      this.#runs.set(run.spec.id, next);
+      if (!isTerminal(next)) this.#active.put(next);
+    }
   }
 
   #admit(command: Extract<Command, { type: 'member-admit' }>): ApplyResult {
@@ -667,11 +724,13 @@ export class Tables implements StateMachine<ApplyResult> {
 
   /** A speculative attempt that won has the same files in its own record. */
   #deleteOutputs(runId: string): ApplyResult {
-    const run = this.#runs.get(runId);
+    const run = this.run(runId);
     if (run?.result?.files === undefined) return NOT_FOUND;
-    const next: Run = { ...run, result: { ...run.result, files: [] }, filesDeleted: true };
-    this.#runs.set(runId, next);
-    this.#finishedBytes += recordBytes(next) - recordBytes(run);
+    const next = withoutFiles(run);
+    if (this.#runs.has(runId)) {
+      this.#runs.set(runId, next);
+      this.#finishedBytes += recordBytes(next) - recordBytes(run);
+    } else this.#archive.pinned.set(runId, next);
     if (run.rival !== undefined) this.#deleteOutputs(run.rival.runId);
     return this.#changed('runs');
   }
@@ -704,7 +763,7 @@ export class Tables implements StateMachine<ApplyResult> {
       const raced = this.#stepRun(spec.rivalOf.runId, (first) => enterRace(first, spec, assignment));
       if (!raced.ok) return STALE;
     }
-    const run = createRun(spec, assignment);
+    const run = { ...createRun(spec, assignment), ...(this.#hasHistory && { serial: this.#versions.runs }) };
     this.#runs.set(spec.id, run);
     this.#active.put(run);
     if (spec.idempotencyKey !== null) {
@@ -728,7 +787,7 @@ export class Tables implements StateMachine<ApplyResult> {
       this.#tenants.record(heldBy(kept));
       this.#finished.add(runId);
       this.#finishedBytes += recordBytes(kept);
-      this.#webhooks.ended(kept, this.#tasks.get(kept.spec.taskId)?.name);
+      this.#webhooks.ended(kept, this.#tasks.get(kept.spec.taskId)?.name, this.#hasHistory);
       this.#endRace(kept);
       this.#dropOldest();
     } else {
@@ -748,7 +807,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const rival = command.rival === undefined ? null : this.#runs.get(command.rival);
     if (rival === undefined) return NOT_FOUND;
     const result = this.#stepRun(command.runId, (run) =>
-      rival === null ? finishRun(run, command) : overtake(run, rival, command),
+      rival === null ? this.#endAttempt(run, command) : overtake(run, rival, command),
     );
     const run = result.ok ? this.#runs.get(command.runId) : undefined;
     if (run && this.#runTimes.record(run)) this.#changed('observations');
@@ -773,11 +832,30 @@ export class Tables implements StateMachine<ApplyResult> {
     return { ok: true, modelVersion };
   }
 
+  #endAttempt(run: Run, end: AttemptEnd): Run | null {
+    const next = end.type === 'run-finish' ? finishRun(run, end) : requeueRun(run, end);
+    return next && this.#hasHistory ? recordAttempt(run, next, end) : next;
+  }
+
+  #archiveRuns(change: ArchiveChange): ApplyResult {
+    const runs = change.runIds.flatMap((id) => this.#runs.get(id) ?? []).filter(isTerminal);
+    const isUnchanged = runs.length === change.runIds.length && revisionsOf(runs) === change.revisions;
+    if (!isUnchanged || !this.#archive.change(change)) return STALE;
+    const pin = new Set(change.pin);
+    for (const run of runs) {
+      this.#forgetRun(run.spec.id);
+      if (pin.has(run.spec.id)) this.#archive.pinned.set(run.spec.id, run);
+    }
+    return this.#changed('runs');
+  }
+
   #dropOldest(): void {
+    if (this.#hasHistory) return;
     const isTooMuch = (): boolean =>
       this.#finished.size > this.#keptFinishedRuns ||
       (this.#finishedBytes > this.#keptFinishedBytes && this.#finished.size > 1);
     while (isTooMuch()) {
+      this.#oldest ??= this.#finished.values();
       const { value: id } = this.#oldest.next();
       if (id === undefined) return;
       this.#forgetRun(id);

@@ -67,11 +67,12 @@ export class WebhookTable {
   }
 
   /** A run of this function is over. Benchmarks are nobody's news, nor are second attempts. */
-  ended({ spec, finishedAtMs }: Run, functionName: string | undefined): void {
+  ended({ spec, finishedAtMs }: Run, functionName: string | undefined, keepsAll: boolean): void {
     if (spec.purpose !== 'run' || spec.rivalOf !== undefined) return;
     for (const { webhook, pending } of this.#kept.values()) {
       if (!receives(webhook, tenantOf(spec), functionName)) continue;
       pending.set(spec.id, finishedAtMs ?? 0);
+      if (keepsAll) continue;
       const [oldest] = pending.keys();
       if (oldest !== undefined && pending.size > MAX_PENDING_EVENTS) pending.delete(oldest);
     }
@@ -87,8 +88,21 @@ export class WebhookTable {
     return true;
   }
 
-  rows(): RowOf<'webhook'>[] {
-    return this.all().map((state) => ({ type: 'webhook', state }));
+  /** @param splits whether pending events get rows of their own, which level 1 cannot read */
+  *rows(splits: boolean): Generator<RowOf<'webhook' | 'webhook-events'>> {
+    for (const state of this.all()) {
+      yield { type: 'webhook', state: splits ? { ...state, pending: [] } : state };
+      for (let at = 0; splits && at < state.pending.length; at += MAX_PENDING_EVENTS)
+        yield {
+          type: 'webhook-events',
+          id: state.webhook.id,
+          pending: state.pending.slice(at, at + MAX_PENDING_EVENTS),
+        };
+    }
+  }
+
+  restoreEvents({ id, pending }: RowOf<'webhook-events'>): void {
+    for (const { runId, endedAtMs } of pending) this.#kept.get(id)?.pending.set(runId, endedAtMs);
   }
 
   restore({ state }: RowOf<'webhook'>): void {

@@ -4,10 +4,14 @@
  * of uploads that failed half-way, outputs of runs and weights of models that are no longer kept.
  */
 
+import type { Segment } from '../../protocols/schema/archive.ts';
+import type { BlobRef } from '../../protocols/schema/files.ts';
 import type { Configuration, NodeId } from '../consensus/types.ts';
+import { ArchiveUnavailableError } from '../history/lookup.ts';
+import { loadSegment } from '../history/segment-reader.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Cancel, Clock, Logger } from '../ports.ts';
-import { referencedBlobs } from '../state/blobs.ts';
+import { referencedBlobs, runBlobs } from '../state/blobs.ts';
 import type { Tables } from '../state/tables.ts';
 import type { BlobStore } from './blob-store.ts';
 
@@ -24,7 +28,7 @@ export interface BlobKeeperOptions {
 export interface BlobKeeperDependencies {
   readonly self: NodeId;
   readonly tables: Tables;
-  readonly shelf: Pick<BlobStore, 'has' | 'looksWhole' | 'list' | 'remove'>;
+  readonly shelf: Pick<BlobStore, 'has' | 'open' | 'looksWhole' | 'list' | 'remove'>;
   /** Whether the tables have all that is committed: older ones would make a file look unreferenced. */
   readonly caughtUp: () => boolean;
   readonly mesh: Pick<Mesh, 'fetchBlob' | 'peers'>;
@@ -39,6 +43,8 @@ export class BlobKeeper {
   readonly #fetching = new Map<string, Promise<boolean>>();
   #stops: Cancel[] = [];
   #sweeping = false;
+  /** Segments whose runs had all their blobs on this node. Checked again after each collection. */
+  #complete = new WeakSet<Segment>();
 
   constructor(options: BlobKeeperOptions, dependencies: BlobKeeperDependencies) {
     this.#maxBytes = options.maxBytes;
@@ -62,10 +68,10 @@ export class BlobKeeper {
   }
 
   /** True once the file is on this node's shelf, whole. Asks the voters, then everyone connected. */
-  ensure(sha256: string): Promise<boolean> {
+  ensure(sha256: string, size?: number): Promise<boolean> {
     const underWay = this.#fetching.get(sha256);
     if (underWay) return underWay;
-    const fetching = this.#fetch(sha256).finally(() => this.#fetching.delete(sha256));
+    const fetching = this.#fetch(sha256, size).finally(() => this.#fetching.delete(sha256));
     this.#fetching.set(sha256, fetching);
     return fetching;
   }
@@ -75,18 +81,38 @@ export class BlobKeeper {
     return new Set([...referencedBlobs(this.#deps.tables)].map(({ sha256 }) => sha256));
   }
 
+  /** The blobs of the runs in a segment. Null if no reachable node has the segment. */
+  async blobsIn(segment: Segment): Promise<readonly BlobRef[] | null> {
+    if (!segment.hasBlobs) return [];
+    const ensureBlob = (sha256: string) => this.ensure(sha256, segment.size);
+    return (await loadSegment(segment, { shelf: this.#deps.shelf, ensureBlob }))?.flatMap(runBlobs) ?? null;
+  }
+
   async sweep(): Promise<void> {
     if (this.#sweeping || !this.#deps.configuration().voters.includes(this.#deps.self)) return;
     this.#sweeping = true;
     try {
-      for (const { sha256, size } of referencedBlobs(this.#deps.tables)) {
+      await this.#fetchMissing(referencedBlobs(this.#deps.tables));
+      for (const segment of this.#deps.tables.archive.segments) {
         if (this.#stops.length === 0) return;
-        // Not read: after a start that would be all that the cluster keeps, on the disk that the log needs.
-        if (!(await this.#deps.shelf.looksWhole(sha256, size))) await this.ensure(sha256);
+        const blobs = this.#complete.has(segment) ? null : await this.blobsIn(segment);
+        if (blobs !== null && (await this.#fetchMissing(blobs))) this.#complete.add(segment);
       }
     } finally {
       this.#sweeping = false;
     }
+  }
+
+  /** True if all of them are here afterwards. */
+  async #fetchMissing(blobs: Iterable<BlobRef>): Promise<boolean> {
+    let isComplete = true;
+    for (const { sha256, size } of blobs) {
+      if (this.#stops.length === 0) return false;
+      // Not read: after a start that would be all that the cluster keeps, on the disk that the log needs.
+      if (!(await this.#deps.shelf.looksWhole(sha256, size)) && !(await this.ensure(sha256, size)))
+        isComplete = false;
+    }
+    return isComplete;
   }
 
   /** What fails, as on a disk that breaks, comes again with the next round. */
@@ -102,19 +128,33 @@ export class BlobKeeper {
    */
   async collect(): Promise<void> {
     if (!this.#deps.caughtUp()) return;
+    this.#complete = new WeakSet();
     const wanted = this.named();
+    const { segments } = this.#deps.tables.archive;
     const before = this.#deps.clock.nowMs() - UNREFERENCED_MS;
-    for (const { sha256, usedAtMs } of await this.#deps.shelf.list()) {
-      if (wanted.has(sha256) || usedAtMs > before) continue;
+    const unused = new Set<string>();
+    for (const { sha256, usedAtMs } of await this.#deps.shelf.list())
+      if (!wanted.has(sha256) && usedAtMs <= before) unused.add(sha256);
+    for (const segment of segments) {
+      if (unused.size === 0) return;
+      const blobs = await this.blobsIn(segment);
+      // Any blob could belong to it.
+      if (blobs === null) throw new ArchiveUnavailableError(segment.sha256);
+      for (const { sha256 } of blobs) unused.delete(sha256);
+    }
+    // The scan takes time, in which the same content may have been stored again.
+    for (const sha256 of unused.difference(this.named())) {
       if (await this.#deps.shelf.remove(sha256, before))
         this.#deps.logger.info({ sha256 }, 'unreferenced blob removed');
     }
   }
 
-  async #fetch(sha256: string): Promise<boolean> {
+  async #fetch(sha256: string, size?: number): Promise<boolean> {
     if (await this.#deps.shelf.has(sha256)) return true;
-    const named = [...referencedBlobs(this.#deps.tables)].find((blob) => blob.sha256 === sha256);
-    const maxBytes = named?.size ?? this.#maxBytes;
+    const maxBytes =
+      size ??
+      [...referencedBlobs(this.#deps.tables)].find((blob) => blob.sha256 === sha256)?.size ??
+      this.#maxBytes;
     const peers = this.#deps.mesh.peers().filter((peer) => peer.connected);
     const connected = new Set(peers.map(({ id }) => id));
     const { voters } = this.#deps.configuration();

@@ -70,6 +70,11 @@ export class PushIntake implements PushGate {
     if (!stored && blob.pushes === 0) this.#uncommitted.delete(sha256);
   }
 
+  /** For blobs that the tables may name too briefly for `#forget` to notice, as the outputs of archived runs. */
+  committed(blobs: readonly { readonly sha256: string }[]): void {
+    for (const { sha256 } of blobs) this.#uncommitted.delete(sha256);
+  }
+
   #hasRoom(size: number): boolean {
     if (this.#uncommitted.size >= MAX_UNCOMMITTED) return false;
     const bytes = [...this.#uncommitted.values()].reduce((sum, blob) => sum + blob.size, size);

@@ -1,6 +1,7 @@
 /** Commands of the log. Times were read by the proposer, because the state machine has no clock. */
 
 import Type from 'typebox';
+import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Attempt,
@@ -22,7 +23,7 @@ import { StoredFile } from './files.ts';
 import { BuiltEnvironment } from './function.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
-import { Assignment, ReportedState, RunResult, RunSpec } from './run.ts';
+import { Assignment, KeptRun, ReportedState, RunResult, RunSpec } from './run.ts';
 import { Schedule, ScheduleId } from './schedule.ts';
 import { KeyId, SealedSecrets } from './secret.ts';
 import { MaxRunning, Profile, Task } from './task.ts';
@@ -141,6 +142,11 @@ export const Command = Type.Union([
    * this command refuse it as malformed and keep them: update all nodes before runs are kept for less.
    */
   command('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
+  /** Feature `runHistory`, like the next two. `STALE` if a run or segment changed after the master read it. */
+  command('runs-archive', ArchiveChange.properties),
+  /** Brings a copy of an archived run into memory, for runs that depend on it. */
+  command('run-pin', { run: KeptRun }),
+  command('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
   /**
    * `EXISTS` when its name is taken. Only while all members know schedules: builds before them refuse these commands as
    * malformed. The run-create of a run by its key (`keyOfDue`) settles the due time in the same step.

@@ -15,6 +15,7 @@ export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 export const FEATURES = {
   tenantNames: { level: 2, title: 'per-tenant names' },
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
+  runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

@@ -13,6 +13,7 @@ export const FAILURE_STATUS = {
   BAD_REQUEST: 400,
   NOT_FOUND: 404,
   CONFLICT: 409,
+  EXPIRED: 410,
   TOO_LARGE: 413,
   /** Understood, but the program failed (a benchmark). */
   UNPROCESSABLE: 422,

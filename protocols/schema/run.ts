@@ -377,7 +377,7 @@ export type RunSpec = Value<typeof RunSpec>;
 export const MAX_UNFIT = 3;
 /** After so many attempts that came to nothing a run is `lost`. */
 export const MAX_ATTEMPTS = 5;
-/** Of those that are over, no more are ever kept. */
+/** The most finished runs that are kept at feature level 1, which has no archive. */
 export const MAX_KEPT_RUNS = 10_000;
 
 export const Rival = Type.Object({
@@ -393,6 +393,31 @@ export const Rival = Type.Object({
 });
 /** A second attempt at a run that took much longer than was expected. */
 export type Rival = Value<typeof Rival>;
+
+/** More than retries, lost attempts and excused attempts can add up to. */
+export const MAX_EARLIER_ATTEMPTS = 128;
+export const MAX_ATTEMPT_ERROR = 2048;
+
+export const EarlierAttempt = Type.Object({
+  attempt: Attempt,
+  node: NodeId,
+  state: oneOf(TERMINAL_STATES, { description: '`lost` if its node stopped, died or could not start it.' }),
+  error: nullable(sentence({ maxLength: MAX_ATTEMPT_ERROR })),
+  startedAtMs: nullable(moment()),
+  finishedAtMs: moment(),
+  result: nullable(
+    Type.Object({
+      exitStatus: executed.exitStatus,
+      signal: executed.signal,
+      executionTimeNs: executed.executionTimeNs,
+      exception: produced.exception,
+      stdout: Output,
+      stderr: Output,
+    }),
+  ),
+});
+/** An attempt after which its run was queued again. */
+export type EarlierAttempt = Value<typeof EarlierAttempt>;
 
 export const Run = Type.Object({
   spec: RunSpec,
@@ -413,6 +438,10 @@ export const Run = Type.Object({
   deaths: Type.Optional(listOf(NodeId, MAX_ATTEMPTS)),
   /** Absent: there was none. */
   rival: Type.Optional(Rival),
+  /** Oldest first. Absent if there are none, and at feature level 1. */
+  earlierAttempts: Type.Optional(listOf(EarlierAttempt, MAX_EARLIER_ATTEMPTS)),
+  /** Grows in creation order, and orders listings across the archive. Absent at feature level 1. */
+  serial: Type.Optional(whole()),
   /** Its output files were deleted on request. */
   filesDeleted: Type.Optional(Type.Literal(true)),
   startedAtMs: nullable(moment()),
@@ -421,6 +450,9 @@ export const Run = Type.Object({
   error: nullable(sentence({ description: 'What went wrong and what to do.' })),
 });
 export type Run = Value<typeof Run>;
+
+/** The state machine appends the number of attempts to a reason that may already have the maximum length. */
+export const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence({ maxLength: 131_072 })) });
 
 /** The products of a build belong to the function that uses them, so its run does not retain them. */
 export const outputFiles = ({ spec, result }: Run): readonly RunFile[] =>

@@ -31,6 +31,18 @@ export const TenantLimits = Type.Object({
 });
 export type TenantLimits = Value<typeof TenantLimits>;
 
+export const TenantRetention = Type.Object(
+  {
+    runs: Type.Optional(whole({ minimum: 1, description: 'How many finished runs are kept.' })),
+    seconds: Type.Optional(whole({ minimum: 60, description: 'For how long after they finish.' })),
+    bytes: Type.Optional(
+      whole({ minimum: 1024 ** 2, description: 'Of their records, logs and return values.' }),
+    ),
+  },
+  { description: 'An absent setting comes from the parent tenant, or else from the options of the master.' },
+);
+export type TenantRetention = Value<typeof TenantRetention>;
+
 export const Tenant = Type.Object({
   name: TenantName,
   weight: whole({
@@ -39,6 +51,7 @@ export const Tenant = Type.Object({
     description: 'Where ways are scarce it gets them in the ratio of the weights of those who want some.',
   }),
   limits: TenantLimits,
+  retention: Type.Optional(TenantRetention),
   createdAtMs: moment(),
 });
 export type Tenant = Value<typeof Tenant>;

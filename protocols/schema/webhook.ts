@@ -41,7 +41,7 @@ export const Webhook = Type.Object({
 });
 export type Webhook = Value<typeof Webhook>;
 
-/** As many as there are runs that are over: of a run that is forgotten nothing can be told. */
+/** Per snapshot row. At feature level 1 it is also the limit per webhook. */
 export const MAX_PENDING_EVENTS = 10_000;
 
 const PendingEvent = Type.Object({ runId: RunId, endedAtMs: moment() });

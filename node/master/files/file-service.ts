@@ -3,9 +3,11 @@ import type { IngestFailure, WritableShelf } from '../../../protocols/blob/index
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
+import type { RunHistory } from '../../history/run-history.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
 import type { Cancel, Clock } from '../../ports.ts';
 import type { Tables } from '../../state/tables.ts';
+import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature } from '../feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { isTenant, unknownTenant } from '../tenant-service.ts';
@@ -21,6 +23,8 @@ export interface FileServiceOptions {
 
 export interface FileServiceDependencies {
   readonly tables: Tables;
+  readonly history: Pick<RunHistory, 'run'>;
+  readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
@@ -105,8 +109,9 @@ export class FileService {
   }
 
   async deleteOutputs(runId: string): Promise<Answer<void>> {
-    const { tables, propose } = this.#deps;
-    if (tables.run(runId)?.result?.files === undefined)
+    const { tables, history, writer } = this.#deps;
+    const run = await history.run(runId);
+    if (run?.result?.files === undefined)
       return fail({ code: 'NOT_FOUND', message: `run ${runId} has no output files` });
     const consumer = tables
       .activeRuns()
@@ -115,8 +120,9 @@ export class FileService {
       const message = `run ${consumer.spec.id} still needs the outputs of run ${runId}: wait for it or cancel it`;
       return fail({ code: 'CONFLICT', message });
     }
-    const outcome = await propose({ type: 'run-files-delete', runId });
-    return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
+    const deleted = await writer.deleteOutputs(runId);
+    // A speculative attempt that won has the same files in its own record.
+    return deleted.ok && run.rival ? writer.deleteOutputs(run.rival.runId) : deleted;
   }
 
   #expire(): void {

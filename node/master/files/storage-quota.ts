@@ -4,14 +4,17 @@ import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.
 import { dependencyBlobs, retainedFiles } from '../../state/blobs.ts';
 import type { Tables } from '../../state/tables.ts';
 
-export type StorageTables = Pick<Tables, 'tasks' | 'runs' | 'files' | 'tenants'>;
+export type StorageTables = Pick<Tables, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive'>;
 
 interface Addition {
   readonly task?: BlobRef;
   readonly files?: readonly BlobRef[];
 }
 
-/** Each task version counts in full. Environments, uploads and outputs count once per distinct content. */
+/**
+ * Each task version counts in full. Environments, uploads and outputs count once per distinct content, and archived
+ * outputs once per segment.
+ */
 export function storedBytes(tables: StorageTables, tenant: string, added: Addition = {}): number {
   const isOwn = (entity: { readonly tenant?: string }): boolean => isWithin(tenantOf(entity), tenant);
   const tasks = tables.tasks().filter((task) => isOwn(task) && task.staged === undefined);
@@ -26,7 +29,8 @@ export function storedBytes(tables: StorageTables, tenant: string, added: Additi
   const distinct = new Map(files.map((file) => [file.sha256, file]));
   const code = added.task === undefined ? tasks : [...tasks, added.task];
   for (const { sha256 } of code) distinct.delete(sha256);
-  return [...code, ...distinct.values()].reduce((sum, { size }) => sum + size, 0);
+  const archived = tables.archive.segments.filter(isOwn).reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+  return [...code, ...distinct.values()].reduce((sum, { size }) => sum + size, archived);
 }
 
 /** Why the addition exceeds the quota of the tenant or of one of its parents; null if it fits. */

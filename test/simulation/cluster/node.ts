@@ -44,6 +44,9 @@ const MASTER_OPTIONS: MasterOptions = {
   replaceVoterAfter: null,
   keepRuns: null,
   keepRunsFor: null,
+  keepRunsBytes: null,
+  // Blobs are not simulated, so nothing can be archived.
+  runsInMemory: Number.POSITIVE_INFINITY,
   backgroundProfiling: 'off',
   queueLimit: 1000,
   timeLimitMs: 60_000,
@@ -125,7 +128,7 @@ export class WholeNode implements Listener {
         keys: NO_KEYS,
         bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,
-        history: new RunHistory({ tables }),
+        history: new RunHistory({ tables, shelf: { open: async () => null }, ensureBlob: async () => false }),
         host: new CurveFitHost(),
         ownToken: null,
         post: async () => fail({ message: 'there is nobody outside' }),

@@ -31,6 +31,7 @@ function setUp(response: Partial<PostFailure> = {}) {
   };
   const newMaster = () => {
     const courier = new Courier({
+      history: { run: async (id) => tables.run(id) },
       tables,
       clock,
       logger: silentLogger,

@@ -11,6 +11,7 @@ import { UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { memoryArchive } from '../../support/memory-archive.ts';
 import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
 
 const blob = (digit: number) => ({ sha256: String(digit).repeat(64), size: 60 });
@@ -24,6 +25,7 @@ function setUp(level = 2) {
   });
   const cluster = { hasQuorum: true, uploads: 0 };
   const dependencies = {
+    ...memoryArchive(tables),
     tables,
     clock: new FakeClock(),
     board: { get: () => undefined },

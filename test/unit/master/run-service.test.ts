@@ -9,6 +9,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { memoryArchive } from '../../support/memory-archive.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { TASK, tablesWithTask } from '../state/fixtures.ts';
 
@@ -23,6 +24,7 @@ function setUp() {
     { timeLimitMs: 60_000 },
     {
       tables,
+      ...memoryArchive(tables),
       board: { get: () => undefined },
       scheduler: {
         admit: async (spec) => {

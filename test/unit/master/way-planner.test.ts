@@ -12,6 +12,7 @@ import type { Profile } from '../../../protocols/schema/task.ts';
 import { CurveFitHost } from '../../support/curve-fit-host.ts';
 import { emptyVault } from '../../support/empty-vault.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { memoryArchive } from '../../support/memory-archive.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, finish, LLC, spec, TASK, tablesWithTask } from '../state/fixtures.ts';
 
@@ -69,6 +70,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
     { timeLimitMs: 1_000 },
     {
       tables,
+      ...memoryArchive(tables),
       board: { get: () => undefined },
       planner,
       vault: emptyVault,

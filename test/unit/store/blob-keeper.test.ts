@@ -23,6 +23,7 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
       self: 'self',
       tables,
       shelf: {
+        open: async () => null,
         has: async (sha256) => {
           if (state.broken) throw new Error('EIO');
           if (damaged.delete(sha256)) stored.delete(sha256);

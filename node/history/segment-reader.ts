@@ -1,0 +1,52 @@
+/** Loads segments from the local blob store or from other nodes, and caches the most recently used ones. */
+import { buffer } from 'node:stream/consumers';
+import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { Segment } from '../../protocols/schema/archive.ts';
+import type { Run } from '../../protocols/schema/run.ts';
+import { ArchiveUnavailableError } from './lookup.ts';
+import { decodeSegment } from './segment.ts';
+
+const CACHED_SEGMENTS = 8;
+
+export interface SegmentSource {
+  readonly shelf: Pick<BlobShelf, 'open'>;
+  /** Fetches a blob unless it is here. False if no reachable node has it. */
+  readonly ensureBlob: (sha256: string) => Promise<boolean>;
+}
+
+/** Bypasses the cache, for scans. Null if no reachable node has the segment. */
+export async function loadSegment(
+  { sha256 }: Segment,
+  source: SegmentSource,
+): Promise<readonly Run[] | null> {
+  const blob = (await source.ensureBlob(sha256)) ? await source.shelf.open(sha256) : null;
+  return blob && decodeSegment(await buffer(blob.content));
+}
+
+export class SegmentReader {
+  readonly #source: SegmentSource;
+  /** Least recently used first. Concurrent readers share one load. */
+  readonly #cache = new Map<string, Promise<readonly Run[] | null>>();
+
+  constructor(source: SegmentSource) {
+    this.#source = source;
+  }
+
+  /** The runs in the order in which they finished. @throws ArchiveUnavailableError */
+  async read(segment: Segment): Promise<readonly Run[]> {
+    const { sha256 } = segment;
+    const loading = this.#cache.get(sha256) ?? loadSegment(segment, this.#source);
+    this.#cache.delete(sha256);
+    this.#cache.set(sha256, loading);
+    const [oldest] = this.#cache.keys();
+    if (oldest !== undefined && this.#cache.size > CACHED_SEGMENTS) this.#cache.delete(oldest);
+    try {
+      const runs = await loading;
+      if (runs === null) throw new ArchiveUnavailableError(sha256);
+      return runs;
+    } catch (error) {
+      this.#cache.delete(sha256);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,152 @@
+/** Moves finished runs from memory to the archive, and applies each tenant's retention. */
+import type { Segment } from '../../../protocols/schema/archive.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import type { Answer } from '../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import type { Cancel, Clock, Logger } from '../../ports.ts';
+import { hashOf } from '../../state/hash-list.ts';
+import type { Tables } from '../../state/tables.ts';
+import { hasRoomFor, nextBatch } from './batch.ts';
+import { type ExpiryOptions, planExpiry, retentionOf } from './expiry.ts';
+import type { ArchiveWriter, Edit } from './writer.ts';
+
+const PERIOD_MS = 1_000;
+const EXPIRY_PERIOD_MS = 10_000;
+/** Inline output in memory above which runs are archived, however few they are. */
+const MEMORY_BYTES = 16 * 1024 ** 2;
+/** While archiving fails, new runs are refused at this multiple of either memory limit. */
+const BACKLOG_FACTOR = 10;
+
+export interface ArchiverOptions extends ExpiryOptions {
+  readonly runsInMemory: number;
+}
+
+export interface ArchiverDependencies {
+  readonly tables: Tables;
+  readonly history: RunHistory;
+  readonly writer: ArchiveWriter;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Archiver {
+  readonly #options: ArchiverOptions;
+  readonly #deps: ArchiverDependencies;
+  #stop: Cancel | null = null;
+  #round: Promise<void> | null = null;
+  #expireAtMs: number;
+  #failure: string | null = null;
+
+  constructor(options: ArchiverOptions, dependencies: ArchiverDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#expireAtMs = dependencies.clock.monotonicMs() + EXPIRY_PERIOD_MS;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => void this.work());
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#deps.writer.stop();
+  }
+
+  /** For the health report. */
+  get trouble(): string | null {
+    return this.#failure && `finished runs cannot be archived: ${this.#failure}`;
+  }
+
+  /** Why no new runs are accepted; null if they are. */
+  get backpressure(): string | null {
+    return this.#exceedsMemory(BACKLOG_FACTOR) ? this.trouble : null;
+  }
+
+  /** Does what is due, or joins the round in progress. Never rejects. */
+  work(): Promise<void> {
+    this.#round ??= this.#runRound()
+      .catch((err: unknown) => {
+        this.#deps.logger.error({ err }, 'archiving failed');
+        this.#failure = String(err);
+      })
+      .finally(() => {
+        this.#round = null;
+      });
+    return this.#round;
+  }
+
+  async #runRound(): Promise<void> {
+    const { tables, writer, clock, logger } = this.#deps;
+    if (!supports(tables.featureLevel, 'runHistory')) return;
+    let outcome: Answer<boolean>;
+    do {
+      if (clock.monotonicMs() >= this.#expireAtMs) await this.#expire();
+      outcome = await writer.edit(() => this.#planSegment());
+      const reason = outcome.ok ? null : outcome.error.message;
+      if (reason !== null && this.#failure === null)
+        logger.warn({ reason }, 'finished runs not archived yet');
+      this.#failure = reason;
+    } while (outcome.ok && outcome.value);
+  }
+
+  #exceedsMemory(factor: number): boolean {
+    const { count, bytes } = this.#deps.tables.finishedSize;
+    return count > factor * this.#options.runsInMemory || bytes > factor * MEMORY_BYTES;
+  }
+
+  async #planSegment(): Promise<Edit | null> {
+    const { tables, clock } = this.#deps;
+    const evict = this.#exceedsMemory(1) ? nextBatch(tables, clock.nowMs()) : [];
+    if (evict[0] === undefined) return null;
+    const tenant = tenantOf(evict[0].spec);
+    // Extending the last segment keeps the number of rows low when many tenants finish a few runs each.
+    const last = tables.archive.segments.findLast((segment) => segment.tenant === tenant);
+    const older = last && hasRoomFor(last, evict) ? await this.#read(last) : null;
+    return last && older
+      ? { tenant, evict, replace: last, store: [...older, ...evict] }
+      : { tenant, evict, store: evict };
+  }
+
+  /** Plans from one view of the tables. They refuse an edit that has become stale, and the next period plans it again. */
+  async #expire(): Promise<void> {
+    const { tables, writer, clock, logger } = this.#deps;
+    const segments = Map.groupBy(tables.archive.segments, ({ tenant }) => tenant);
+    const recent = Map.groupBy(tables.finishedRuns(), ({ spec }) => tenantOf(spec));
+    let pending: ReadonlySet<number> | undefined;
+    const isPending = (hash: number): boolean => {
+      pending ??= new Set(
+        tables.webhooks.all().flatMap((hook) => hook.pending.map(({ runId }) => hashOf(runId))),
+      );
+      return pending.has(hash);
+    };
+    for (const tenant of new Set([...segments.keys(), ...recent.keys()])) {
+      const edits = planExpiry({
+        tenant,
+        segments: segments.get(tenant) ?? [],
+        recent: recent.get(tenant) ?? [],
+        retention: retentionOf(tables.tenants, tenant, this.#options),
+        nowMs: clock.nowMs(),
+        isPending,
+        read: (segment) => this.#read(segment),
+      });
+      for await (const edit of edits) {
+        const outcome = await writer.edit(async () => edit);
+        if (outcome.ok) continue;
+        logger.warn({ tenant, reason: outcome.error.message }, 'finished runs not expired yet');
+        break;
+      }
+    }
+    await writer.unpinUnused();
+    this.#expireAtMs = clock.monotonicMs() + EXPIRY_PERIOD_MS;
+  }
+
+  /** One unreadable segment must not stop archiving or expiry. */
+  #read(segment: Segment): Promise<readonly Run[] | null> {
+    return this.#deps.history.segments.read(segment).catch((err: unknown) => {
+      this.#deps.logger.warn({ err, sha256: segment.sha256 }, 'archived runs could not be read');
+      return null;
+    });
+  }
+}

@@ -1,0 +1,42 @@
+/** Chooses the finished runs for the next segment. Pure. */
+import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/schema/archive.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { memoryBytes, sumOf } from '../../history/segment.ts';
+import type { Tables } from '../../state/tables.ts';
+
+/** Bounds the time for which parsing a segment blocks the event loop. */
+const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;
+const MAX_CANDIDATES = 10 * MAX_SEGMENT_RUNS;
+/** Requests that were waiting for a run still find it in memory. */
+const SETTLE_MS = 2_000;
+/** The worker of a cancelled run still reports the output so far. */
+const LATE_RESULT_MS = 60_000;
+
+/** The oldest runs of the tenant that occupies the most memory. */
+export function nextBatch(tables: Tables, nowMs: number): readonly Run[] {
+  const shownBySchedules = new Set(tables.schedules.all().map(({ lastRun }) => lastRun?.runId));
+  const candidates: Run[] = [];
+  for (const run of tables.finishedRuns()) {
+    if (isSettled(run, nowMs) && !shownBySchedules.has(run.spec.id)) candidates.push(run);
+    if (candidates.length === MAX_CANDIDATES) break;
+  }
+  const [largest] = [...Map.groupBy(candidates, ({ spec }) => tenantOf(spec)).values()]
+    .map((runs) => ({ runs, bytes: sumOf(runs, memoryBytes) }))
+    .sort((a, b) => b.bytes - a.bytes);
+  let bytes = 0;
+  return (largest?.runs ?? []).slice(0, MAX_SEGMENT_RUNS).filter((run, index) => {
+    bytes += memoryBytes(run);
+    return index === 0 || bytes <= MAX_SEGMENT_BYTES;
+  });
+}
+
+export const hasRoomFor = (segment: Segment, runs: readonly Run[]): boolean =>
+  runCount(segment) + runs.length <= MAX_SEGMENT_RUNS &&
+  segment.memoryBytes + sumOf(runs, memoryBytes) <= MAX_SEGMENT_BYTES;
+
+function isSettled({ state, assignment, result, finishedAtMs }: Run, nowMs: number): boolean {
+  const awaitsResult = state === 'cancelled' && assignment !== null && result === null;
+  // The clock of an earlier master may have been far ahead.
+  return Math.abs(nowMs - (finishedAtMs ?? 0)) >= (awaitsResult ? LATE_RESULT_MS : SETTLE_MS);
+}

@@ -1,0 +1,85 @@
+/** Decides which finished runs of a tenant expire: the oldest first, and never one with a pending webhook event. */
+import {
+  DEFAULT_KEPT_RUNS,
+  MAX_SEGMENT_RUNS,
+  runCount,
+  type Segment,
+} from '../../../protocols/schema/archive.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenant.ts';
+import { hashIds, retainedBytes, sumOf } from '../../history/segment.ts';
+import { hashOf, unpackHashes } from '../../state/hash-list.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { RetentionOptions } from '../retention.ts';
+import type { Edit } from './writer.ts';
+
+export interface ExpiryOptions extends RetentionOptions {
+  /** Null: no limit. */
+  readonly keepRunsBytes: number | null;
+}
+
+/** Each setting comes from the tenant, or else from its nearest parent, or else from the options of the master. */
+export function retentionOf(
+  tenants: Tables['tenants'],
+  tenant: string,
+  options: ExpiryOptions,
+): Required<TenantRetention> {
+  const defaults = {
+    runs: options.keepRuns ?? DEFAULT_KEPT_RUNS,
+    bytes: options.keepRunsBytes ?? Number.POSITIVE_INFINITY,
+    seconds: (options.keepRunsFor ?? Number.POSITIVE_INFINITY) / 1000,
+  };
+  return Object.assign(defaults, ...lineageOf(tenant).map((name) => tenants.get(name)?.retention));
+}
+
+export interface ExpiryInput {
+  readonly tenant: string;
+  /** Both oldest first. */
+  readonly segments: readonly Segment[];
+  readonly recent: readonly Run[];
+  readonly retention: Required<TenantRetention>;
+  readonly nowMs: number;
+  /** Whether the run with this id hash has a pending event. Newer runs do not expire in its place. */
+  readonly isPending: (hash: number) => boolean;
+  /** Null if the segment is unavailable. It then stays until it expires as a whole. */
+  readonly read: (segment: Segment) => Promise<readonly Run[] | null>;
+}
+
+/** The edits are independent of each other. */
+export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
+  const { tenant, segments, recent, retention, isPending } = input;
+  const cutoffMs = input.nowMs - retention.seconds * 1000;
+  /** The run or segment under consideration, together with everything newer. */
+  let runs = sumOf(segments, runCount) + recent.length;
+  let bytes = sumOf(segments, (segment) => segment.retainedBytes) + sumOf(recent, retainedBytes);
+  // The newest run stays even if it exceeds the byte limit by itself.
+  const isOver = (): boolean => runs > retention.runs || (bytes > retention.bytes && runs > 1);
+  const takeDue = (oldestFirst: readonly Run[]): Run[] =>
+    oldestFirst.filter((run) => {
+      const isDue = isOver() || (run.finishedAtMs ?? 0) < cutoffMs;
+      runs -= 1;
+      bytes -= retainedBytes(run);
+      return isDue && !isPending(hashOf(run.spec.id));
+    });
+
+  for (const segment of segments) {
+    const newer = { runs: runs - runCount(segment), bytes: bytes - segment.retainedBytes };
+    if (isOver() || segment.minFinishedAtMs < cutoffMs) {
+      const pending = unpackHashes(segment.ids).filter(isPending).length;
+      const isAllDue =
+        newer.runs >= retention.runs || newer.bytes >= retention.bytes || segment.maxFinishedAtMs < cutoffMs;
+      if (isAllDue && pending === 0) yield { tenant, replace: segment, expired: segment.ids };
+      else if (pending < runCount(segment)) {
+        const content = (await input.read(segment)) ?? [];
+        const due = new Set(takeDue(content));
+        const store = content.filter((run) => !due.has(run));
+        if (due.size > 0) yield { tenant, replace: segment, store, expired: hashIds([...due]) };
+      }
+    }
+    ({ runs, bytes } = newer);
+  }
+  for (const due = takeDue(recent); due.length > 0; ) {
+    const evict = due.splice(0, MAX_SEGMENT_RUNS);
+    yield { tenant, evict, expired: hashIds(evict) };
+  }
+}

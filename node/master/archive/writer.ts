@@ -1,0 +1,194 @@
+/**
+ * Changes the run archive, one operation at a time. It guarantees that the parents of every unfinished run, and of every
+ * submission in progress, are in memory, so that scheduling and dispatch never wait for the disk.
+ */
+import { Readable } from 'node:stream';
+import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import { MAX_SEGMENT_RUNS, type Segment } from '../../../protocols/schema/archive.ts';
+import type { Command } from '../../../protocols/schema/command.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
+import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { asUnavailable, expiredRun } from '../../history/lookup.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import { describeSegment, encodeSegment } from '../../history/segment.ts';
+import { revisionsOf, withoutFiles } from '../../state/archive.ts';
+import { hasHash, hashOf } from '../../state/hash-list.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { InputRequest } from '../files/run-inputs.ts';
+import { type Propose, unavailable } from '../propose.ts';
+
+const PINS_AT_ONCE = 50;
+const DONE = succeed(undefined);
+
+export interface ArchiveWriterDependencies {
+  readonly tables: Tables;
+  readonly history: RunHistory;
+  readonly shelf: Pick<WritableShelf, 'ingest'>;
+  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly propose: Propose;
+}
+
+export interface Edit {
+  readonly tenant: string;
+  /** Runs that leave the run table. */
+  readonly evict?: readonly Run[];
+  readonly replace?: Segment;
+  /** The content of the new segment. */
+  readonly store?: readonly Run[];
+  readonly expired?: Uint8Array;
+}
+
+export type Dependent = Pick<RunSpec, 'after'> & { readonly inputs?: readonly InputRequest[] };
+
+const parentsOf = ({ after, inputs = [] }: Dependent): readonly string[] => [
+  ...runsBefore(after),
+  ...inputs.flatMap((input) => ('runId' in input ? input.runId : [])),
+];
+
+export class ArchiveWriter {
+  readonly #deps: ArchiveWriterDependencies;
+  /** The parents of each submission in progress. */
+  readonly #held = new Set<readonly string[]>();
+  #queue: Promise<unknown> = Promise.resolve();
+  #lastProposal: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(dependencies: ArchiveWriterDependencies) {
+    this.#deps = dependencies;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** `plan` runs after all earlier operations. The result is false if it found nothing to do. */
+  edit(plan: () => Promise<Edit | null>): Promise<Answer<boolean>> {
+    return this.#enqueue(async () => {
+      const edit = await plan();
+      const committed = edit === null ? DONE : await this.#commit(edit);
+      return committed.ok ? succeed(edit !== null) : committed;
+    });
+  }
+
+  /** Keeps the parents of a request in memory until disposal. The caller rejects unknown and foreign parents. */
+  async holdParents(
+    request: Dependent & { readonly within?: string | null },
+  ): Promise<Answer<Disposable | null>> {
+    const ids = [...new Set(parentsOf(request))];
+    if (ids.length === 0) return succeed(null);
+    using hold = new DisposableStack();
+    this.#held.add(ids);
+    hold.defer(() => this.#held.delete(ids));
+    // A command that was proposed before the hold may still evict them.
+    await this.#lastProposal;
+    const isMissing = (id: string): boolean => this.#deps.tables.run(id) === undefined;
+    const pinned = ids.some(isMissing)
+      ? await this.#enqueue(() => this.#pin(ids.filter(isMissing), request.within ?? null))
+      : DONE;
+    return pinned.ok ? succeed(hold.move()) : pinned;
+  }
+
+  unpinUnused(): Promise<Answer<void>> {
+    return this.#enqueue(async () => {
+      for (;;) {
+        const pinned = Array.from(this.#deps.tables.pinnedRuns(), ({ spec }) => spec.id);
+        const needed = this.#neededOf(pinned);
+        const runIds = pinned.filter((id) => !needed.has(id)).slice(0, MAX_SEGMENT_RUNS);
+        const outcome = runIds.length === 0 ? null : await this.#propose({ type: 'runs-unpin', runIds });
+        if (!outcome?.ok) return outcome ?? DONE;
+      }
+    });
+  }
+
+  /** Deletes the output files of a run, in memory and in the archive. */
+  deleteOutputs(runId: string): Promise<Answer<void>> {
+    const { tables, history } = this.#deps;
+    return this.#enqueue(async () => {
+      const hash = hashOf(runId);
+      for (const replace of tables.archive.segments.filter(({ ids }) => hasHash(ids, hash))) {
+        const runs = await history.segments.read(replace);
+        const store = runs.map((run) => (run.spec.id === runId ? withoutFiles(run) : run));
+        const committed = await this.#commit({ tenant: replace.tenant, replace, store });
+        if (!committed.ok) return committed;
+      }
+      return tables.run(runId)?.result?.files ? this.#propose({ type: 'run-files-delete', runId }) : DONE;
+    });
+  }
+
+  async #pin(ids: readonly string[], within: string | null): Promise<Answer<void>> {
+    const isVisible = (tenant: string): boolean => within === null || isWithin(tenant, within);
+    const results = await this.#deps.history.findMany(ids);
+    const expired = ids[results.findIndex((each) => each.status === 'expired' && isVisible(each.tenant))];
+    if (expired !== undefined) return fail(expiredRun(expired));
+    const runs = results.flatMap((each) =>
+      each.status === 'found' && isVisible(tenantOf(each.run.spec)) ? each.run : [],
+    );
+    while (runs.length > 0) {
+      const proposals = runs.splice(0, PINS_AT_ONCE).map((run) => this.#propose({ type: 'run-pin', run }));
+      const failure = (await Promise.all(proposals)).find(({ ok }) => !ok);
+      if (failure) return failure;
+    }
+    return DONE;
+  }
+
+  async #commit({
+    tenant,
+    evict = [],
+    replace,
+    store = [],
+    expired = new Uint8Array(),
+  }: Edit): Promise<Answer<void>> {
+    const added = store.length === 0 ? succeed(null) : await this.#store(tenant, store);
+    if (!added.ok) return added;
+    const runIds = evict.map(({ spec }) => spec.id);
+    return this.#propose({
+      type: 'runs-archive',
+      tenant,
+      runIds,
+      revisions: revisionsOf(evict),
+      pin: [...this.#neededOf(runIds)],
+      remove: replace?.sha256 ?? null,
+      add: added.value,
+      expired,
+    });
+  }
+
+  async #store(tenant: string, runs: readonly Run[]): Promise<Answer<Segment>> {
+    const bytes = await encodeSegment(runs);
+    // Expiry and deletion have to work on a disk that is nearly full.
+    const stored = await this.#deps.shelf.ingest(Readable.from([bytes]), bytes.length, {
+      mayUseReserve: true,
+    });
+    if (!stored.ok) return fail({ code: 'UNAVAILABLE', message: stored.error.message });
+    const replicated = await this.#deps.replicate(stored.value.sha256);
+    return replicated.ok ? succeed(describeSegment(stored.value, tenant, runs)) : replicated;
+  }
+
+  /** Valid only for a command that is proposed in the same turn of the event loop. */
+  #neededOf(ids: readonly string[]): ReadonlySet<string> {
+    if (ids.length === 0) return new Set();
+    const parents = new Set([...this.#held].flat());
+    for (const { spec } of this.#deps.tables.activeRuns())
+      if (spec.after ?? spec.inputs) for (const id of parentsOf(spec)) parents.add(id);
+    return parents.intersection(new Set(ids));
+  }
+
+  async #propose(command: Command): Promise<Answer<void>> {
+    // This node may lead again, with submissions that this instance does not know.
+    if (this.#isStopped) return fail({ code: 'NO_MASTER', message: 'the master has changed; try again' });
+    const proposal = this.#deps.propose(command);
+    this.#lastProposal = proposal;
+    const outcome = await proposal;
+    if (!outcome.ok) return unavailable(outcome.error);
+    return outcome.value.ok
+      ? DONE
+      : fail({ code: 'UNAVAILABLE', message: 'a run changed while it was being archived; try again' });
+  }
+
+  #enqueue<T>(operation: () => Promise<Answer<T>>): Promise<Answer<T>> {
+    const result = this.#queue.then(operation).catch(asUnavailable);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}

@@ -1,0 +1,39 @@
+/** The real reader and writer of the run archive, on blobs in memory and a log that commits in the next turn. */
+import { hash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { RunHistory } from '../../node/history/run-history.ts';
+import { ArchiveWriter } from '../../node/master/archive/writer.ts';
+import { encodeCommand } from '../../node/state/commands.ts';
+import type { Tables } from '../../node/state/tables.ts';
+import type { Command } from '../../protocols/schema/command.ts';
+import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
+
+export function memoryArchive(tables: Tables, blobs = new Map<string, Uint8Array>()) {
+  const hooks = {
+    replicate: async (): Promise<Answer<void>> => succeed(undefined),
+    beforeApply: (_command: Command): void => {},
+  };
+  const shelf = {
+    open: async (sha256: string) => {
+      const bytes = blobs.get(sha256);
+      return bytes ? { size: bytes.length, content: Readable.from([bytes]) } : null;
+    },
+    ingest: async (content: AsyncIterable<Uint8Array>) => {
+      const bytes = await buffer(content);
+      const sha256 = hash('sha256', bytes);
+      blobs.set(sha256, bytes);
+      return succeed({ sha256, size: bytes.length });
+    },
+  };
+  const history = new RunHistory({ tables, shelf, ensureBlob: async (sha256) => blobs.has(sha256) });
+  const propose = async (command: Command) => {
+    await nextTurn();
+    hooks.beforeApply(command);
+    await nextTurn();
+    return succeed(tables.apply(encodeCommand(command), 0));
+  };
+  const writer = new ArchiveWriter({ tables, history, shelf, propose, replicate: () => hooks.replicate() });
+  return { history, writer, shelf, blobs, hooks };
+}

@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { referencedBlobs } from '../../../node/state/blobs.ts';
+import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { blobOutput, throughSnapshot } from './rig.ts';
+
+const stderr = blobOutput('e', 5000);
+
+function afterThreeAttempts(level: number) {
+  const { tables, apply } = tablesWithTask();
+  const retry = { times: 1, backoffMs: 0, exits: null, timeouts: false };
+  apply({ type: 'run-create', spec: spec('r', { retry }), assignment: assignment() });
+  apply({ type: 'feature-level', level, members: [] });
+  apply({ ...finish('r', 1, 1, { exitStatus: 3, stderr }), state: 'failed' });
+  apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2, node: 'node-b' }) });
+  apply({ type: 'run-requeue', runId: 'r', attempt: 2, reason: `x${'😀'.repeat(2000)}`, atMs: 3000 });
+  apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 3 }) });
+  apply(finish('r', 3));
+  return throughSnapshot(tables);
+}
+
+test('failed and lost attempts keep their outcome and their blobs', () => {
+  const tables = afterThreeAttempts(2);
+  assert.deepEqual(
+    tables
+      .run('r')
+      ?.earlierAttempts?.map(({ attempt, node, state, result }) => [
+        attempt,
+        node,
+        state,
+        result?.exitStatus,
+      ]),
+    [
+      [1, 'node-a', 'failed', 3],
+      [2, 'node-b', 'lost', undefined],
+    ],
+  );
+  assert.ok([...referencedBlobs(tables)].some(({ sha256 }) => sha256 === stderr.sha256));
+});
+
+test('level 1 records nothing that released nodes do not', () => {
+  const run = afterThreeAttempts(1).run('r');
+  assert.deepEqual([run?.state, run?.earlierAttempts, run?.serial], ['succeeded', undefined, undefined]);
+});
