@@ -2,11 +2,13 @@
  * Speaks REST to a node. `node:http` instead of `fetch`, which takes longer to load and gives up on an answer after
  * five minutes (a run or a followed output may take longer, and without a dependency `fetch` can't be told so).
  */
+
 import { type IncomingMessage, request as requestHttp } from 'node:http';
 import type { RequestOptions as HttpsRequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { explainProxyError } from '../node/rest/proxy-errors.ts';
 import { readSmallFileSync } from '../node/small-file.ts';
 import {
   type AnswerOf,
@@ -307,6 +309,8 @@ function toFailure(status: number, body: string, url: string): CliError {
     // Answered below: not one of ours.
   }
   const { message, code } = (parsed ?? {}) as { message?: unknown; code?: unknown };
+  const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
+  if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
   return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords));
 }

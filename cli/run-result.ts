@@ -13,18 +13,22 @@ export function showResult(
 ): void {
   passOn(stdout)(bytesOf(result.stdout, result.stdout_base64));
   passOn(process.stderr)(bytesOf(result.stderr, result.stderr_base64));
-  for (const [stream, truncated, base64] of [
-    ['standard output', result.stdout_truncated, result.stdout_base64],
-    ['standard error', result.stderr_truncated, result.stderr_base64],
-  ] as const) {
-    if (truncated) note(`${stream} was cut: the program wrote more than the node keeps`);
-    noteBinary(stream, base64);
-  }
+  noteBinary('standard output', result.stdout_base64);
+  noteBinary('standard error', result.stderr_base64);
   noteEnd(result, mode, nameOf);
+}
+
+export function noteTruncated(result: Result | null, stream: 'stdout' | 'stderr'): void {
+  if (!result?.[`${stream}_truncated`]) return;
+  note(
+    `standard ${stream === 'stdout' ? 'output' : 'error'} was truncated at the node's --output-limit-bytes; write large results to an output file`,
+  );
 }
 
 /** Sums a run up on standard error. */
 export function noteEnd(result: Result, mode: string | null, nameOf: (node: string) => string): void {
+  noteTruncated(result, 'stdout');
+  noteTruncated(result, 'stderr');
   const seconds = result.execution_time.secs + result.execution_time.nanos / 1e9;
   const facts = [
     result.exit_status === null ? '' : `exit ${result.exit_status}`,

@@ -49,6 +49,11 @@ export type Benchmark = {
   };
 };
 
+export type BenchmarkProgress = {
+  idempotency_key: string;
+  poll_within_seconds: number;
+};
+
 export type BenchmarkRequest = {
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
   command?: string | undefined;
@@ -1354,6 +1359,11 @@ export type ScheduleRequest = {
   overlap?: "allow" | "skip" | undefined;
 };
 
+export type StillWaiting = {
+  message: string;
+  run_id?: string | undefined;
+};
+
 export type Submission = {
   /** Name of the function: its newest task is run, or the one of NAME@VERSION. */
   function_name: string;
@@ -2020,11 +2030,16 @@ export type Paths = {
             "application/json": AcceptedRun;
           };
         };
+        307: {
+          content: {
+            "application/json": StillWaiting;
+          };
+        };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/controller/task/benchmark": {
-    /** Benchmark a task. Measures the task with as many way counts as it takes to know its curve, which makes it ready for execution. Where one execution tells the whole curve, one more at half the input size makes a second profile. GET /runs?task_id= shows how far it is; a client that hangs up cancels it. */
+    /** Benchmark a task. Measures the task with as many way counts as it takes to know its curve, which makes it ready for execution. Where one execution tells the whole curve, one more at half the input size makes a second profile. GET /runs?task_id= shows how far it is; a client that hangs up cancels it. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it. */
     post: {
       parameters: {
         header?: {
@@ -2043,6 +2058,16 @@ export type Paths = {
             "application/json": Benchmark;
           };
         };
+        202: {
+          content: {
+            "application/json": BenchmarkProgress;
+          };
+        };
+        307: {
+          content: {
+            "application/json": StillWaiting;
+          };
+        };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -2051,7 +2076,7 @@ export type Paths = {
     post: {
       parameters: {
         query?: {
-          /** Seconds to wait for the end of the run before answering. */
+          /** Seconds to wait for the end of the run before answering. Behind a proxy, 202 may come earlier. */
           wait?: number | undefined;
         } | undefined;
         header?: {
@@ -2126,11 +2151,16 @@ export type Paths = {
             "application/json": DeployProgress;
           };
         };
+        307: {
+          content: {
+            "application/json": StillWaiting;
+          };
+        };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
   "/functions/{name}/invoke": {
-    /** Invoke a handler. Calls the handler with the body as its event, as a durable run, and responds with its return value. Use POST /submit for input files, retries and plain programs. */
+    /** Invoke a handler. Calls the handler with the body as its event, as a durable run, and responds with its return value. With `Prefer: respond-async, wait=SECONDS`, a slow call returns 202 and the run id. Use POST /submit for input files, retries and plain programs. */
     post: {
       parameters: {
         path: {
@@ -2157,6 +2187,16 @@ export type Paths = {
         200: {
           content: {
             "application/json": ReturnValue;
+          };
+        };
+        202: {
+          content: {
+            "application/json": AcceptedRun;
+          };
+        };
+        307: {
+          content: {
+            "application/json": StillWaiting;
           };
         };
         422: {
@@ -2225,7 +2265,7 @@ export type Paths = {
     };
   };
   "/runs/{run_id}/output": {
-    /** The output of a run. The bytes of one stream so far; with follow=true also those to come, until the run is over. */
+    /** The output of a run. The bytes of one stream so far; with follow=true also those to come, until the run is over. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out. */
     get: {
       parameters: {
         path: {

@@ -90,8 +90,16 @@ async function toOutput(answer: IncomingMessage): Promise<void> {
   const { stdout } = process;
   // Until all is written: whoever reads may go away.
   process.exitCode = EXIT.FAILED;
+  async function* copied(): AsyncGenerator<Uint8Array> {
+    for await (const piece of answer) {
+      if (!stdout.write(piece)) await once(stdout, 'drain');
+      yield piece;
+    }
+  }
   try {
-    for await (const piece of answer) if (!stdout.write(piece)) await once(stdout, 'drain');
+    // A proxy can make a broken response look complete, so the content is verified.
+    const { readBackup } = await import('../../node/recovery/backup-file.ts');
+    await readBackup(copied());
   } catch (cause) {
     throw explain(cause);
   }

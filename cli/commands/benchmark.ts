@@ -4,6 +4,7 @@ import type { ApiClient } from '../api-client.ts';
 import {
   type ApiFlags,
   collect,
+  durationMs,
   durationSeconds,
   flagOf,
   makeClient,
@@ -21,6 +22,7 @@ import { describeProfile, plotProfile } from '../profile-table.ts';
 import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
 import { onInterrupt } from '../signals.ts';
 import { writeSubmission } from '../submit-batch.ts';
+import { throughElections } from '../upload.ts';
 
 export interface ExecuteFlags extends ApiFlags, FileFlags {
   readonly command?: string;
@@ -110,7 +112,13 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
   const { profiler, executions } = flags;
   const body = { ...(await executeBody(client, task, inputSize, flags)), profiler, executions };
   for (const event of events.length === 0 ? [undefined] : events) {
-    const answer = await carryOut(client, inputSize, body, event);
+    const answer = await carryOut(
+      client,
+      inputSize,
+      body,
+      event,
+      flagOf('--timeout', flags.timeout, durationMs),
+    );
     const profile = await newestProfile(client, task.task_id, inputSize ?? answer.exec_time.input_size);
     show(flags, { ...answer, profile }, ({ message }) => [
       message,
@@ -125,6 +133,7 @@ async function carryOut(
   inputSize: number | undefined,
   request: BenchmarkRequest,
   event: string | undefined,
+  timeoutMs: number | undefined,
 ): Promise<Benchmark> {
   const { task_id: taskId } = request;
   const body = encodeJson(writeSubmission(request, event));
@@ -133,8 +142,13 @@ async function carryOut(
   const interrupted = new AbortController();
   const forget = onInterrupt(() => interrupted.abort());
   const { signal } = interrupted;
+  const ended = timeoutMs === undefined ? signal : AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
   try {
-    return await client.post('/controller/task/benchmark', { body, headers: repeatable(), signal });
+    const headers = { ...repeatable(), prefer: 'respond-async, wait=20' };
+    const poll = () => client.post('/controller/task/benchmark', { body, headers, signal: ended });
+    let answer = await poll();
+    while ('poll_within_seconds' in answer) answer = await throughElections(poll);
+    return answer;
   } catch (cause) {
     if (!signal.aborted) throw cause;
     const message = 'interrupted: the node ends the benchmark, and nothing of it is kept';

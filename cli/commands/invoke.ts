@@ -15,6 +15,7 @@ import { show } from '../output.ts';
 import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
 import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd, showResult } from '../run-result.ts';
+import { recoverable } from '../run-wait.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
 import { writeSubmission } from '../submit-batch.ts';
@@ -65,7 +66,7 @@ async function invoke(name: string, written: string | undefined, flags: InvokeFl
     headers: repeatable(flags.idempotencyKey),
   };
   const first = await untilInterrupted(
-    client.post('/submit', { ...request, query: { wait: 1 } }),
+    recoverable(client.post('/submit', { ...request, query: { wait: 1 } }), request.headers),
     async () => (await client.post('/submit', request)).run_id,
   );
   const stdout = task.deployment?.handler ? process.stderr : process.stdout;

@@ -1,12 +1,13 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Paths } from '../../client/index.ts';
+import { FRAMES_TYPE, OutputReader } from '../../node/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { findRun } from '../lookup.ts';
 import { passOn } from '../output.ts';
-import { exitCodeOfRun, noteBinary } from '../run-result.ts';
+import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
 
 /** Long enough for the next master to be elected. */
 const REATTACH_TRIES = 20;
@@ -38,8 +39,9 @@ async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
   const { run_id: id } = await findRun(client, wanted);
   const stream = flags.stderr ? 'stderr' : 'stdout';
   await copyOutput(client, id, { stream, follow: flags.follow });
-  if (!flags.follow) return;
   const run = await findRun(client, id);
+  noteTruncated(run.result, stream);
+  if (!flags.follow) return;
   if (flags.stderr) noteBinary('standard error', run.result?.stderr_base64);
   else noteBinary('standard output', run.result?.stdout_base64);
   if (run.finished_at !== null) process.exitCode = exitCodeOfRun(run.state);
@@ -56,17 +58,13 @@ export async function copyOutput(
   { to = process.stdout, signal }: { readonly to?: NodeJS.WriteStream; readonly signal?: AbortSignal } = {},
 ): Promise<void> {
   const write = passOn(to);
-  let printed = 0;
+  const reader = new OutputReader();
   for (let failures = 0; ; ) {
     try {
-      let position = 0;
-      const asked = { path: { run_id: id }, query, ...(signal && { signal }) };
-      for await (const chunk of await client.open('get', '/runs/{run_id}/output', asked)) {
-        const bytes: Uint8Array = chunk;
-        const fresh = bytes.subarray(Math.max(0, printed - position));
-        position += bytes.byteLength;
-        if (fresh.byteLength === 0) continue;
-        printed = position;
+      const headers = { accept: `${FRAMES_TYPE}, */*;q=0.5` };
+      const asked = { path: { run_id: id }, query, headers, ...(signal && { signal }) };
+      const response = await client.open('get', '/runs/{run_id}/output', asked);
+      for await (const fresh of reader.read(response.headers['content-type'], response)) {
         failures = 0;
         if (!write(fresh)) await once(to, 'drain');
       }

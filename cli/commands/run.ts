@@ -9,6 +9,7 @@ import { findTask, listRuns, nodeNames } from '../lookup.ts';
 import { show, showProgress } from '../output.ts';
 import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd, showResult } from '../run-result.ts';
+import { failWithRun, recoverable } from '../run-wait.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
 import { writeSubmission } from '../submit-batch.ts';
@@ -75,11 +76,13 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
       body: encodeJson(writeSubmission(body, event)),
       headers: { ...key, ...headers },
     });
-  const first = await untilInterrupted(ask({ prefer: PREFER }).finally(done), () => onlyRunOf(client, body));
+  const first = await untilInterrupted(recoverable(ask({ prefer: PREFER }), key).finally(done), () =>
+    onlyRunOf(client, body),
+  );
   const isFollowed = 'run_id' in first;
   if (isFollowed) await followRun(first.run_id, flags);
   // By the same key it is told as if it had been waited for.
-  const answer = isFollowed ? await ask() : first;
+  const answer = isFollowed ? await ask().catch((cause) => failWithRun(first.run_id, cause)) : first;
   show(flags, answer, () => []);
   if (!('result' in answer)) {
     const next = `fsched benchmark ${wanted} ${inputSize ?? '--event EVENT'}`;

@@ -21,9 +21,13 @@ import { note, print, show, showProgress } from '../output.ts';
 import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
 import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, showResult } from '../run-result.ts';
+import { awaitRun, recoverable } from '../run-wait.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
 import { arrayOf, readBatch, submitBatch, writeSubmission } from '../submit-batch.ts';
+
+/** A run that finishes this soon takes one request. The id of any other is printed before the wait continues. */
+const FIRST_WAIT_SECONDS = 1;
 
 const MORE = `
 PARAMETERS is JSON, @FILE or @-. A handler receives it as its event. A plain
@@ -73,12 +77,24 @@ async function submit(name: string, written: string | undefined, flags: SubmitFl
     body: encodeJson(writeSubmission(own, parameters)),
     headers: repeatable(flags.idempotencyKey),
   };
-  const done = waitSeconds === undefined ? () => {} : showProgress(() => `running ${name}`);
   const client = makeClient(flags);
-  const asked = client.post('/submit', { ...request, query: { wait: waitSeconds } }).finally(done);
+  const limitSeconds = Math.min(
+    waitSeconds ?? 0,
+    flagOf('--timeout', flags.timeout, durationSeconds) ?? Number.POSITIVE_INFINITY,
+  );
+  const deadlineMs = performance.now() + 1000 * limitSeconds;
+  const query = { wait: waitSeconds && Math.min(waitSeconds, FIRST_WAIT_SECONDS) };
+  const asked = recoverable(client.post('/submit', { ...request, query }), request.headers);
   // The same key again, without waiting, is answered with the run that it made.
   const findRun = async () => (await client.post('/submit', request)).run_id;
-  const answer = await (waitSeconds === undefined ? asked : untilInterrupted(asked, findRun));
+  let answer = await (waitSeconds === undefined ? asked : untilInterrupted(asked, findRun));
+  if (!('result' in answer) && limitSeconds > FIRST_WAIT_SECONDS) {
+    const { run_id: id } = answer;
+    note(`waiting for run ${id}`);
+    const polled = awaitRun(client, id, deadlineMs).finally(showProgress(() => `running ${name}`));
+    const run = await untilInterrupted(polled, async () => id);
+    answer = run.finished_at === null ? { ...answer, state: run.state } : run;
+  }
   if ('result' in answer && answer.result !== null) {
     show(flags, answer, () => []);
     if (!flags.json) showResult(answer.result, answer.mode, await nodeNames(client));

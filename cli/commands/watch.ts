@@ -9,6 +9,7 @@ import { findRun, nodeNames } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { deliverProducts } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd } from '../run-result.ts';
+import { failWithRun } from '../run-wait.ts';
 import { untilInterrupted } from '../signals.ts';
 import { copyOutput, MENDS } from './logs.ts';
 import { describeWait } from './runs.ts';
@@ -61,7 +62,7 @@ export async function followRun(
   const followed = Promise.all([tellStates(client, id), ...copied]);
   // Where the run can't be asked after any more, its output is no longer waited for.
   followed.catch(() => failed.abort());
-  const [run] = await untilInterrupted(followed, async () => id);
+  const [run] = await untilInterrupted(followed, async () => id).catch((cause) => failWithRun(id, cause));
   return run;
 }
 

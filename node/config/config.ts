@@ -42,6 +42,8 @@ export interface NodeConfig {
   readonly tlsKey: string | null;
   /** Names that REST is reached by beside IP addresses and localhost, through a reverse proxy say. @default [] */
   readonly allowedHost: readonly string[];
+  /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
+  readonly proxyTimeout: number | 'auto' | null;
   /** Requests a second that each caller of REST may make; null: any number. @default 200 */
   readonly rateLimit: number | null;
   /** How LLC partitions are held. @default auto */
@@ -175,6 +177,7 @@ export const FIXED_DEFAULTS = {
   tlsCert: null,
   tlsKey: null,
   allowedHost: [],
+  proxyTimeout: 'auto',
   rateLimit: 200,
   llc: 'auto',
   llcGeometry: null,

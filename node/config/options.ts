@@ -261,6 +261,13 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     { repeats: true },
   ),
   option(
+    'proxyTimeout',
+    'TIME',
+    'read timeout of the reverse proxy, or none; auto: 60s for HTTP/1.0 requests, which nginx sends by default',
+    (value, host) =>
+      value === 'auto' ? succeed(value) : parseOrNone(parseDuration(1000, 86_400_000))(value, host),
+  ),
+  option(
     'rateLimit',
     'N',
     'requests a second of each token and each address, or none',

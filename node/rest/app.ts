@@ -37,6 +37,7 @@ import { mayBeOld } from './staleness.ts';
 import { checkTenant } from './tenancy.ts';
 import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
+import { beginWait } from './wait-limit.ts';
 
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
@@ -182,6 +183,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
 
   // Before the body is parsed: it may be on its way to another machine. A returned stream takes the body's place.
   app.addHook('preParsing', async (request, reply, payload) => {
+    beginWait(request, options.proxyTimeout, context.senderOf(request) !== null, context.clock);
     if (!request.is404) checkEncoding(request.raw);
     if (request.is404 || request.routeOptions.config.local === true) return payload;
     if (mayBeOld(request, reply, backend)) return payload;

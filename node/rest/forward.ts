@@ -3,6 +3,7 @@
  * answered, requests that may be repeated (reads; small JSON requests, by their Idempotency-Key) wait for the next
  * master and are sent again, so that the client sees one answer.
  */
+
 import type { Duplex, Readable } from 'node:stream';
 import { Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -16,6 +17,7 @@ import type { RestOptions } from './options.ts';
 import { type RelayOutcome, relay } from './relay.ts';
 import { traceOf } from './request-trace.ts';
 import { clientSignal } from './routes/context.ts';
+import { waitLimitHeader } from './wait-limit.ts';
 
 type Other = Extract<Authority, { kind: 'other' }>;
 
@@ -135,6 +137,7 @@ export class Forwarder {
         extraHeaders: {
           ...(passage.key !== null && { 'idempotency-key': passage.key }),
           ...traceOf(request),
+          ...waitLimitHeader(request, this.#deps.clock),
         },
         authorization: request.principal?.trusted ? null : (request.headers.authorization ?? null),
         servedBy: master.master,

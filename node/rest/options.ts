@@ -10,6 +10,8 @@ export interface RestOptions {
   readonly tls: TlsFiles | null;
   /** Names (without port) that a Host header may have beside IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
+  /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
+  readonly proxyTimeout: number | 'auto' | null;
   /** Largest task file, bytes. @default 268435456 */
   readonly maxUploadBytes: number;
   /** Largest body of POST /files, bytes. @default 4294967296 */
@@ -60,6 +62,7 @@ export const restDefaults: RestOptions = {
   port: 8200,
   tls: null,
   allowedHosts: [],
+  proxyTimeout: 'auto',
   maxUploadBytes: 256 * 1024 * 1024,
   maxFileBytes: 4 * 1024 ** 3,
   maxBodyBytes: 1024 * 1024,

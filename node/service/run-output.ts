@@ -1,4 +1,5 @@
 /** One output stream of a run as bytes: from its worker while it runs, from the record once it is over. */
+
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
@@ -8,6 +9,7 @@ import type { Consensus } from '../consensus/types.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { pause } from '../pause.ts';
 import type { Clock } from '../ports.ts';
+import type { OutputChunk } from '../rest/output-frames.ts';
 import type { Tables } from '../state/tables.ts';
 
 const POLL_MS = 200;
@@ -40,7 +42,7 @@ export class RunOutput {
     id: string,
     stream: 'stdout' | 'stderr',
     options: { readonly follow: boolean; readonly signal: AbortSignal },
-  ): AsyncGenerator<Uint8Array> {
+  ): AsyncGenerator<OutputChunk> {
     let attempt = 0;
     let offset = 0;
     while (!options.signal.aborted) {
@@ -51,11 +53,13 @@ export class RunOutput {
       attempt = run.assignment?.attempt ?? 0;
       if (isTerminal(run)) {
         const rest = run.result && (await this.#deps.read(run.result[stream]));
-        if (rest && rest.byteLength > offset) yield rest.subarray(offset);
+        if (run.result && rest === null) throw new Error(`no reachable node has the output of run ${id}`);
+        if (rest && rest.byteLength > offset)
+          yield Object.assign(rest.subarray(offset), { attempt, position: offset });
         return;
       }
       const bytes = await this.#sofar(run, stream, offset);
-      if (bytes.byteLength > 0) yield bytes;
+      if (bytes.byteLength > 0) yield Object.assign(bytes.subarray(), { attempt, position: offset });
       offset += bytes.byteLength;
       if (bytes.byteLength === 0) {
         if (!options.follow) return;

@@ -2,7 +2,9 @@
  * Asks the node that served this page. Addresses are relative to the page, so that a proxy may serve all of it under a
  * path of its own.
  */
+
 import { createFschedClient, type Refusal } from '../../client/index.ts';
+import { explainProxyError } from '../rest/proxy-errors.ts';
 
 /** `UNREACHABLE`: nobody answered. */
 type Code = Refusal['code'] | 'UNREACHABLE';
@@ -72,6 +74,8 @@ async function sendOnce(request: Request): Promise<Response> {
   noteDate(response.headers.get('date'));
   if (response.ok) return response;
   const said: Partial<Refusal> | null = await response.json().catch(() => null);
+  const ofProxy = said === null ? explainProxyError(response.status, location.origin) : null;
+  if (ofProxy !== null) throw new ApiFailure(response.status === 413 ? 'TOO_LARGE' : 'UNREACHABLE', ofProxy);
   throw new ApiFailure(said?.code ?? 'INTERNAL', said?.message ?? `the answer was ${response.status}`);
 }
 

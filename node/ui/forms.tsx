@@ -104,10 +104,12 @@ export function BenchmarkForm({ task, size }: TaskFormProps) {
       command: String(form.get('command') ?? task.command),
       input_size: Number(form.get('size')),
     };
-    const { message, exec_time } = await told(
-      fsched.POST('/controller/task/benchmark', { body, headers: headersFor(task), signal }),
-    );
-    return `${message}; ${exec_time.time} with the whole cache`;
+    const headers: Record<string, string> = { ...headersFor(task), prefer: 'respond-async, wait=20' };
+    for (;;) {
+      const answer = await told(fsched.POST('/controller/task/benchmark', { body, headers, signal }));
+      if ('exec_time' in answer) return `${answer.message}; ${answer.exec_time.time} with the whole cache`;
+      headers['idempotency-key'] = answer.idempotency_key;
+    }
   };
   return (
     <Action

@@ -1,18 +1,24 @@
 /** What a program has written, and writes. It is text, whatever it looks like. */
+
 import { useEffect, useState } from 'preact/hooks';
 import { printableLines } from '../../protocols/schema/text.ts';
-import { fsched, told, wordsOf } from './api.ts';
+import { FRAMES_TYPE, OutputReader } from '../rest/output-frames.ts';
+import { ApiFailure, fsched, wordsOf } from './api.ts';
 
 /** The end tells the most, and browsers get slow with more. */
 const MOST_LETTERS = 200_000;
+const RECONNECT_TRIES = 30;
+const RECONNECT_PAUSE_MS = 1000;
+const TRANSIENT: readonly string[] = ['UNREACHABLE', 'NO_MASTER', 'UNAVAILABLE'];
 
 export interface OutputProps {
   readonly id: string;
   readonly stream: 'stdout' | 'stderr';
   readonly isOver: boolean;
+  readonly isTruncated: boolean;
 }
 
-export function Output({ id, stream, isOver }: OutputProps) {
+export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
   const [text, setText] = useState('');
   const [trouble, setTrouble] = useState<string | null>(null);
   const [isRead, setRead] = useState(false);
@@ -21,7 +27,9 @@ export function Output({ id, stream, isOver }: OutputProps) {
     setText('');
     setTrouble(null);
     setRead(false);
-    follow(id, stream, gone.signal, (more) => setText((before) => (before + more).slice(-MOST_LETTERS))).then(
+    follow(id, stream, gone.signal, (more) =>
+      setText((before) => (before + more).slice(-MOST_LETTERS - 1)),
+    ).then(
       () => {
         if (!gone.signal.aborted) setRead(true);
       },
@@ -31,15 +39,28 @@ export function Output({ id, stream, isOver }: OutputProps) {
     );
     return () => gone.abort();
   }, [id, stream]);
-  if (text === '' && (isOver || stream === 'stderr') && trouble === null)
+  if (text === '' && (isOver || stream === 'stderr') && trouble === null && !isTruncated)
     return stream === 'stderr' || !isRead ? null : <p class="soft">It wrote nothing to standard output.</p>;
   const title = stream === 'stdout' ? 'Standard output' : 'Standard error';
   return (
     <section class="output" aria-labelledby={`${stream}-title`}>
       <h2 id={`${stream}-title`}>{title}</h2>
       {trouble !== null && <p class="refusal">{trouble}</p>}
+      {isTruncated && (
+        <p class="mend">
+          Truncated: the program wrote more than the node's <code>--output-limit-bytes</code>.
+        </p>
+      )}
+      {text.length > MOST_LETTERS && (
+        <p class="mend">
+          Only the last {MOST_LETTERS.toLocaleString('en')} stored characters are shown;{' '}
+          <code>fsched logs</code> prints all.
+        </p>
+      )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard */}
-      <pre tabIndex={0}>{text === '' ? 'nothing yet' : printableLines(text)}</pre>
+      <pre tabIndex={0}>
+        {text === '' && !isOver ? 'nothing yet' : printableLines(text.slice(-MOST_LETTERS))}
+      </pre>
     </section>
   );
 }
@@ -51,11 +72,32 @@ async function follow(
   onText: (text: string) => void,
 ): Promise<void> {
   const params = { path: { run_id: id }, query: { stream, follow: true } };
-  const asked = fsched.GET('/runs/{run_id}/output', { params, signal, parseAs: 'stream' });
-  const reader = (await told(asked))?.pipeThrough(new TextDecoderStream()).getReader();
-  for (;;) {
-    const { done = true, value = '' } = (await reader?.read()) ?? {};
-    if (done) return;
-    onText(value);
+  const headers = { accept: FRAMES_TYPE };
+  const reader = new OutputReader();
+  const decoder = new TextDecoder();
+  for (let failures = 0; ; failures += 1) {
+    try {
+      const { response } = await fsched.GET('/runs/{run_id}/output', {
+        params,
+        headers,
+        signal,
+        parseAs: 'stream',
+      });
+      for await (const bytes of reader.read(response.headers.get('content-type'), chunksOf(response))) {
+        failures = 0;
+        onText(decoder.decode(bytes, { stream: true }));
+      }
+      return;
+    } catch (error) {
+      const isRefused = error instanceof ApiFailure && !TRANSIENT.includes(error.code);
+      if (signal.aborted || isRefused || failures >= RECONNECT_TRIES) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RECONNECT_PAUSE_MS));
+    }
   }
+}
+
+/** Not every browser can iterate over a stream. */
+async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array> {
+  const reader = body?.getReader();
+  for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) yield next.value;
 }

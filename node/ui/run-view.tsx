@@ -10,6 +10,7 @@ import { AskButton } from './ask-button.tsx';
 import { StateWord } from './marks.tsx';
 import { Output } from './output.tsx';
 import { addressOf } from './route.ts';
+import { RunProducts } from './run-products.tsx';
 import { maySubmit, nodeName, runs } from './state.ts';
 import { useTold } from './use-told.ts';
 
@@ -38,8 +39,12 @@ export function RunView({ id }: { readonly id: string }) {
       {back}
       <div class="title-row">
         <h1>
-          <a href={addressOf('functions', run.task_id)}>{run.function_name ?? 'deleted function'}</a>{' '}
+          <a href={addressOf('functions', run.task_id)}>
+            {run.function_name ?? (run.purpose === 'build' ? 'dependencies' : 'deleted function')}
+          </a>{' '}
           <span class="soft">{run.input_size.toLocaleString('en')}</span>
+          {run.result?.size_guess && <span class="tag">guessed size</span>}
+          {run.purpose === 'build' && <span class="tag">build</span>}
         </h1>
         <StateWord state={run.state} />
         {!isOver && maySubmit.value && (
@@ -56,8 +61,9 @@ export function RunView({ id }: { readonly id: string }) {
       )}
       <Phases run={run} />
       <Facts run={run} />
-      <Output id={id} stream="stdout" isOver={isOver} />
-      <Output id={id} stream="stderr" isOver={isOver} />
+      {run.result !== null && <RunProducts id={run.run_id} result={run.result} />}
+      <Output id={id} stream="stdout" isOver={isOver} isTruncated={run.result?.stdout_truncated === true} />
+      <Output id={id} stream="stderr" isOver={isOver} isTruncated={run.result?.stderr_truncated === true} />
     </>
   );
 }
@@ -99,6 +105,7 @@ function Facts({ run }: { readonly run: RunDetail }) {
     ['Why there', run.node_reason ?? null],
     ['Ways', waysOf(run)],
     ['Why so many', choice && chosenBecause(choice)],
+    ['Input size', result?.size_guess?.message ?? null],
     ['Held', result?.enforcement_reason ?? result?.enforcement ?? null],
     ['Alone', receipt?.alone ?? null],
     ['Sharing cost', receipt?.cost ?? null],

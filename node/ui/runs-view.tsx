@@ -131,9 +131,10 @@ function Row({ run }: { readonly run: Run }) {
     >
       <td class="function">
         <a data-row href={addressOf('runs', id)}>
-          {run.function_name ?? 'deleted function'}
+          {run.function_name ?? (run.purpose === 'build' ? 'dependencies' : 'deleted function')}
         </a>
         {run.purpose === 'benchmark' && <span class="tag">measurement</span>}
+        {run.purpose === 'build' && <span class="tag">build</span>}
       </td>
       <td class="size">{run.input_size.toLocaleString('en')}</td>
       <td class="state">

@@ -7,7 +7,9 @@ import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { elementSources, memberSource } from '../../json-source.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../master/requests.ts';
+import type { RestBackend } from '../backend.ts';
 import { ApiError, failureToError, unwrap } from '../errors.ts';
+import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
 import { traceOf } from '../request-trace.ts';
 import {
   Accepted,
@@ -16,6 +18,7 @@ import {
   BENCHMARKED,
   BenchmarkAnswer,
   BenchmarkBody,
+  BenchmarkProgress,
   type DeadlineJson,
   NOT_READY,
   RunAnswer,
@@ -31,6 +34,7 @@ import { presentResult, presentRunDetail, RunDetail } from '../schemas/runs.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { type Reach, reachOf } from '../tenancy.ts';
+import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, clientSignal, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
 
 /** What the schema can't say: bytes instead of characters, digits as a number. */
@@ -127,7 +131,7 @@ function toMoment(field: string, deadline: DeadlineJson, nowMs: number): number 
   return atMs;
 }
 
-function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
+export function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
   const status_url = `/runs/${encodeURIComponent(id)}`;
   return reply.code(202).header('location', status_url).send({ run_id: id, status_url, state });
 }
@@ -142,6 +146,7 @@ const keyOfPart = (key: string, index: number): string =>
 export function executionRoutes(app: App, context: RouteContext): void {
   const { backend, clock } = context;
   const config = { repeatable: true, scope: 'submit' } as const;
+  const benchmarks = new PolledJobs<Awaited<ReturnType<RestBackend['benchmark']>>>(clock, context.stopping);
 
   app.route({
     method: 'POST',
@@ -155,7 +160,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       description:
         'Runs a task that was benchmarked, or whose runs have told what cache it needs; another only if it is asked for with `unmeasured` (or by /submit, which always runs). With the header `Prefer: respond-async, wait=SECONDS` a run that takes longer is answered with 202 and its id. A request that is repeated with the same Idempotency-Key header gets the same run. A program that fails is a result too: see `state`, `exit_status` and `error`.',
       body: RunBody,
-      response: { 200: RunAnswer, 202: Accepted, ...masterErrors(404, 409, 422) },
+      response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
       const asked = {
@@ -165,10 +170,14 @@ export function executionRoutes(app: App, context: RouteContext): void {
         ...(request.body.race && { race: true as const }),
         ...(request.body.unmeasured && { unmeasured: true }),
       };
-      const outcome = unwrap(await backend.run(asked, clientSignal(reply), patienceOf(request)));
+      const preferredMs = patienceOf(request);
+      const outcome = unwrap(
+        await backend.run(asked, clientSignal(reply), limitWait(request, preferredMs, clock)),
+      );
       reply.header('fsched-mode', outcome.mode);
       if (!('view' in outcome)) return { message: NOT_READY };
       if (!isTerminal(outcome.view.run)) {
+        if (preferredMs === null) return redirectToWait(reply, outcome.view.run.spec.id);
         reply.header('preference-applied', 'respond-async');
         return accept(outcome.view.run, reply);
       }
@@ -186,21 +195,34 @@ export function executionRoutes(app: App, context: RouteContext): void {
       tags: ['execution'],
       summary: 'Benchmark a task',
       description:
-        'Measures the task with as many way counts as it takes to know its curve, which makes it ready for execution. Where one execution tells the whole curve, one more at half the input size makes a second profile. GET /runs?task_id= shows how far it is; a client that hangs up cancels it.',
+        'Measures the task with as many way counts as it takes to know its curve, which makes it ready for execution. Where one execution tells the whole curve, one more at half the input size makes a second profile. GET /runs?task_id= shows how far it is; a client that hangs up cancels it. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it.',
       body: BenchmarkBody,
-      response: { 200: BenchmarkAnswer, ...masterErrors(404, 409, 422) },
+      response: {
+        200: BenchmarkAnswer,
+        202: BenchmarkProgress,
+        307: StillWaiting,
+        ...masterErrors(404, 409, 422),
+      },
     },
     handler: async (request, reply) => {
-      const profile = unwrap(
-        await backend.benchmark(
-          {
-            ...toRequest(request.body, request),
-            profiler: request.body.profiler ?? 'auto',
-            executions: request.body.executions ?? null,
-          },
-          clientSignal(reply),
-        ),
+      const asked = {
+        ...toRequest(request.body, request),
+        profiler: request.body.profiler ?? 'auto',
+        executions: request.body.executions ?? null,
+      };
+      const preferredMs = patienceOf(request);
+      const answer = await benchmarks.poll(
+        JSON.stringify([asked.within, asked.idempotencyKey, request.bodyText]),
+        (signal) => backend.benchmark(asked, signal),
+        limitWait(request, preferredMs, clock),
+        clientSignal(reply),
       );
+      if (answer === null && preferredMs === null) return redirectToWait(reply, null);
+      if (answer === null)
+        return reply
+          .code(202)
+          .send({ idempotency_key: asked.idempotencyKey ?? '', poll_within_seconds: POLL_GRACE_MS / 1000 });
+      const profile = unwrap(answer);
       const exec_time = { input_size: profile.inputSize, time: presentBestTime(profile) };
       return { message: BENCHMARKED, exec_time };
     },
@@ -282,7 +304,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
   });
 
   async function awaitEnd(id: string, seconds: number, request: FastifyRequest, reply: FastifyReply) {
-    const answer = await backend.awaitRun(id, seconds * 1000, clientSignal(reply));
+    const answer = await backend.awaitRun(id, limitWait(request, seconds * 1000, clock), clientSignal(reply));
     if (answer.ok) return isTerminal(answer.value.run) ? presentRunDetail(answer.value) : null;
     // The member that forwarded this asks the next master, by the same key. Anyone else is better served with the
     // run's id than with a refusal: the run is committed.

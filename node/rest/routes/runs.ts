@@ -1,7 +1,11 @@
 /** Runs: list, show, output, cancel. */
+
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { ApiError, unwrap } from '../errors.ts';
+import { HEARTBEAT_MS } from '../event-streams.ts';
+import { frameOutput } from '../output-framer.ts';
+import { FRAMES_TYPE } from '../output-frames.ts';
 import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import {
@@ -14,12 +18,15 @@ import {
   RunQuery,
 } from '../schemas/runs.ts';
 import { reachOf, sees } from '../tenancy.ts';
+import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext } from './context.ts';
+
+const MIN_HEARTBEAT_MS = 250;
 
 export const unknownRun = (id: string) =>
   new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
 
-export function runRoutes(app: App, { backend }: RouteContext): void {
+export function runRoutes(app: App, { backend, clock }: RouteContext): void {
   function checkSeen(request: FastifyRequest, id: string): void {
     const run = backend.knownRun(id);
     if (run !== null && !sees(reachOf(request), run.spec)) throw unknownRun(id);
@@ -91,7 +98,7 @@ export function runRoutes(app: App, { backend }: RouteContext): void {
       tags: ['runs'],
       summary: 'The output of a run',
       description:
-        'The bytes of one stream so far; with follow=true also those to come, until the run is over.',
+        'The bytes of one stream so far; with follow=true also those to come, until the run is over. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out.',
       params: RunParams,
       querystring: OutputQuery,
       response: {
@@ -105,17 +112,28 @@ export function runRoutes(app: App, { backend }: RouteContext): void {
       const { stream = 'stdout' } = query;
       // Nobody waits for the end of what isn't sent.
       const follow = query.follow === true && request.method !== 'HEAD';
+      const isFramed = request.headers.accept?.includes(FRAMES_TYPE) === true;
+      const isTruncated = async (): Promise<boolean> =>
+        (await backend.knownRun(params.run_id))?.result?.[stream].truncated === true;
+      const flag = (await isTruncated()) && { 'fsched-truncated': 'true' };
       const content = unwrap(
         await backend.output(params.run_id, stream, { follow, signal: clientSignal(reply) }),
       );
       // Written by hand, because the headers must go before the first byte of a program that is still silent.
       reply.hijack();
       reply.raw.writeHead(200, {
-        'content-type': 'application/octet-stream',
+        'content-type': isFramed ? FRAMES_TYPE : 'application/octet-stream',
+        'x-accel-buffering': 'no',
+        ...flag,
         'x-content-type-options': 'nosniff',
       });
       reply.raw.flushHeaders();
-      pipeline(content, reply.raw, () => {});
+      const heartbeatMs = Math.max(MIN_HEARTBEAT_MS, limitWait(request, 3 * HEARTBEAT_MS, clock) / 3);
+      pipeline(
+        isFramed ? frameOutput(content, { heartbeatMs, isTruncated, clock }) : content,
+        reply.raw,
+        () => {},
+      );
     },
   });
 }

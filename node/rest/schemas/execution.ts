@@ -105,6 +105,16 @@ export const BenchmarkBody = Type.Object(
   },
 );
 
+export const BenchmarkProgress = Type.Object(
+  { idempotency_key: Type.String(), poll_within_seconds: Type.Number() },
+  {
+    title: 'BenchmarkProgress',
+    description:
+      'The benchmark is running. Repeat the request with this Idempotency-Key in time, or it is cancelled.',
+    examples: [{ idempotency_key: 'key123', poll_within_seconds: 30 }],
+  },
+);
+
 export const BenchmarkAnswer = Type.Object(
   {
     message: Type.String(),
@@ -267,7 +277,8 @@ export const SubmitQuery = Type.Object({
     Type.Number({
       minimum: 0,
       maximum: 3600,
-      description: 'Seconds to wait for the end of the run before answering.',
+      description:
+        'Seconds to wait for the end of the run before answering. Behind a proxy, 202 may come earlier.',
       'x-expected': 'a number of seconds from 0 to 3600',
     }),
   ),

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { eventually } from '../../support/eventually.ts';
 import { backupOf, bytesOf, tablesWithFile } from '../../unit/recovery/fixtures.ts';
-import { Bundle } from './run-cli.ts';
+import { Bundle, FakeNode } from './run-cli.ts';
 
 let bundle: Bundle;
 let folder: string;
@@ -97,4 +97,11 @@ test('to standard output go the bytes alone; a device is not replaced', async ()
     const { exitCode, stderr } = await bundle.run(['backup', ...args, '--api', node.url]);
     assert.equal(exitCode, 2, stderr);
   }
+});
+
+test('a backup to standard output fails if a proxy ends it early without an error', async () => {
+  await using node = await FakeNode.start({ 'POST /cluster/backup': [200, 'fsched backup 1\n'] });
+  const { exitCode, stderr } = await bundle.run(['backup', '-', '--api', node.url]);
+  assert.notEqual(exitCode, 0);
+  assert.match(stderr, /no whole backup/);
 });

@@ -852,10 +852,13 @@ describe('other commands', () => {
 
     const waited = await fsched(['submit', 'sort', '--wait', '5s'], { 'POST /submit': [200, run] });
     assert.deepEqual([waited.exitCode, waited.stdout], [0, 'sorted\n']);
-    assert.equal(waited.seen[0]?.request, 'POST /submit?wait=5');
+    assert.equal(waited.seen[0]?.request, 'POST /submit?wait=1');
 
-    const late = await fsched(['submit', 'sort', '--wait', '5s'], { 'POST /submit': [202, accepted] });
-    assert.equal(late.exitCode, 7);
+    const late = await fsched(['submit', 'sort', '--wait', '1100ms'], {
+      'POST /submit': [202, accepted],
+      'GET /runs/run123': [200, { ...run, state: 'running', finished_at: null, result: null }],
+    });
+    assert.deepEqual([late.exitCode, late.stdout], [7, 'run123\n']);
     assert.equal((await fsched(['submit', 'sort', '{'], {})).exitCode, 2);
   });
 

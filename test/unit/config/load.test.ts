@@ -117,6 +117,7 @@ describe('loadConfig', () => {
       compactAfter: '500',
       logLevel: 'debug',
       logFormat: 'json',
+      proxyTimeout: '90s',
       otlpEndpoint: 'http://127.0.0.1:4318',
     };
     const expected: NodeConfig = {
@@ -172,6 +173,7 @@ describe('loadConfig', () => {
       compactAfter: 500,
       logLevel: 'debug',
       logFormat: 'json',
+      proxyTimeout: 90_000,
       otlpEndpoint: 'http://127.0.0.1:4318',
     };
     const environment = Object.fromEntries(NODE_OPTIONS.map(({ key, variable }) => [variable, values[key]]));

@@ -1,0 +1,51 @@
+/** Submits and awaits a run in short requests, so that a proxy or a broken connection cannot lose it. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { RunDetail } from '../client/index.ts';
+import { backOff } from '../node/back-off.ts';
+import type { ApiClient } from './api-client.ts';
+import type { Headers } from './api-request.ts';
+import { MENDS } from './commands/logs.ts';
+import { CliError, EXIT } from './exit-codes.ts';
+
+const POLL = { firstMs: 50, longestMs: 400 };
+
+/** If the response to a submission is lost, the error names the key that finds the run. */
+export async function recoverable<T>(submission: Promise<T>, headers: Headers): Promise<T> {
+  try {
+    return await submission;
+  } catch (cause) {
+    if (
+      !(cause instanceof CliError) ||
+      (cause.exitCode !== EXIT.UNREACHABLE && cause.exitCode !== EXIT.TIMED_OUT)
+    )
+      throw cause;
+    const { syscall } = (cause.cause ?? {}) as { readonly syscall?: string };
+    if (syscall === 'connect' || syscall === 'getaddrinfo') throw cause;
+    const remedy = `the run may have been accepted: repeat the command with --idempotency-key ${headers['idempotency-key']} to get the same run`;
+    throw new CliError(cause.exitCode, `${cause.message}\n${remedy}`, { cause });
+  }
+}
+
+/** Adds the run's id to an error that interrupts waiting for it. */
+export function failWithRun(id: string, cause: unknown): never {
+  if (!(cause instanceof CliError) || cause.message.includes(id)) throw cause;
+  throw new CliError(
+    cause.exitCode,
+    `${cause.message}\nrun ${id} is not affected: "fsched watch ${id}" follows it`,
+    { cause },
+  );
+}
+
+/** The run once it has finished, or as it is at `deadlineMs` of `performance.now()`. Outages are waited out. */
+export async function awaitRun(client: ApiClient, id: string, deadlineMs: number): Promise<RunDetail> {
+  for (let polls = 0; ; polls += 1) {
+    const isLast = performance.now() >= deadlineMs;
+    try {
+      const run = await client.get('/runs/{run_id}', { path: { run_id: id } });
+      if (run.finished_at !== null || isLast) return run;
+    } catch (error) {
+      if (isLast || !(error instanceof CliError) || !MENDS.has(error.exitCode)) failWithRun(id, error);
+    }
+    await delay(backOff(POLL, polls));
+  }
+}
