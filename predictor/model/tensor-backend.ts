@@ -36,8 +36,13 @@ export async function openBackend(only?: BackendName): Promise<TensorBackend> {
 
 async function open(name: BackendName): Promise<typeof core> {
   if (name === 'tfjs-node') {
+    const load = createRequire(import.meta.url);
+    // tfjs-node 4.22 calls these deprecated helpers, which Node is removing.
+    const util = load('node:util');
+    util.isNullOrUndefined ??= (value: unknown): boolean => value === null || value === undefined;
+    util.isArray = Array.isArray;
     // CommonJS, so that it and what it brings share one core.
-    const tf: typeof core = createRequire(import.meta.url)(NATIVE_PACKAGE);
+    const tf: typeof core = load(NATIVE_PACKAGE);
     await use(tf, 'tensorflow');
     return tf;
   }
@@ -64,4 +69,7 @@ function wasmFolder(): string {
 async function use(tf: typeof core, backend: string): Promise<void> {
   if (!(await tf.setBackend(backend))) throw new Error(`the back end ${backend} does not start`);
   await tf.ready();
+  // A backend can load and still fail on its first operation.
+  const product = tf.tidy(() => tf.matMul([[1, 2]], [[3], [4]]).dataSync()[0]);
+  if (product !== 11) throw new Error(`a test multiplication returned ${product} instead of 11`);
 }
