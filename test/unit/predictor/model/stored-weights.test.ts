@@ -1,0 +1,35 @@
+/** Weights that earlier commits wrote (compat/record-weights.ts), with the predictions of those commits. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { FEATURE_VERSION } from '../../../../predictor/model/features.ts';
+import { ModelPredictor } from '../../../../predictor/model/model-predictor.ts';
+import { decodeWeights } from '../../../../predictor/model/weights-file.ts';
+
+const SLOWDOWNS: Readonly<Record<number, string>> = {
+  2: '1.2658 1.2638 1.2613 1.0000',
+  3: '1.2658 1.2638 1.2613 1.0000',
+  4: '1.2726 1.2707 1.2701 1.0000',
+};
+
+function load(version: number): ModelPredictor {
+  const weights = decodeWeights(
+    readFileSync(`${import.meta.dirname}/../../../compat/fixtures/features-${version}.weights`),
+  );
+  assert.ok(weights.ok);
+  return new ModelPredictor(weights.value);
+}
+
+test('weights for feature version 1 are refused with the remedy', () => {
+  assert.throws(() => load(1), /version 1.*train them again/);
+});
+
+for (let version = 2; version <= FEATURE_VERSION; version += 1) {
+  test(`weights for feature version ${version} predict what they did`, () => {
+    const wayBytes = 2 ** 20;
+    const points = [2, 1.4, 1.1, 1].map((time, at) => ({ ways: at + 1, seconds: [time] }));
+    const curve = { inputSize: 100, profiler: 'resctrl', wayBytes, points };
+    const { slowdown } = load(version).predict([curve], 200, { ways: 4, wayBytes });
+    assert.equal(slowdown.map((value) => value.toFixed(4)).join(' '), SLOWDOWNS[version]);
+  });
+}
