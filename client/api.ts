@@ -555,6 +555,8 @@ export type Explanation = {
     way_bytes: number;
   };
   model: {
+    /** Backend that computes predictions. */
+    backend: string;
     name: string;
     version: number | null;
   };
@@ -729,6 +731,8 @@ export type Message = {
 
 export type Model = {
   model: string;
+  /** Backend that computes predictions. */
+  backend: string;
   /** That the master uses; 0: what the program ships with. */
   version: number;
   description: string;
@@ -837,6 +841,7 @@ export type Model = {
     id: string;
     name: string;
     alive: boolean;
+    backend: string | null;
     version: number | null;
   }>;
   training: {
@@ -1911,7 +1916,7 @@ export type Paths = {
     get: {
       parameters: {
         query?: {
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: no limit. */
           limit?: number | undefined;
           /** Go on where another page ended, whose `next` this is. */
           cursor?: string | undefined;

@@ -51,6 +51,7 @@ export const NAVIGATION: readonly Group[] = [
     Operations: 'docs/operations.md',
     'Resource limits': 'docs/limits.md',
     Tuning: 'docs/tuning.md',
+    Compatibility: 'docs/compatibility.md',
     Security: 'docs/security.md',
     'When something is wrong': 'README.md#when-something-is-wrong',
     Errors: 'docs/errors.md',

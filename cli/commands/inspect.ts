@@ -24,7 +24,7 @@ export function registerInspect(program: Command, environment: Environment): voi
         .env('FSCHED_DATA_DIR')
         .default(defaultDataDir(environment, readHost()), '$XDG_STATE_HOME/fsched'),
     )
-    .option('--json', 'print the JSON that the node sent')
+    .option('--json', 'print the view as JSON')
     .action(async (target: string, flags: InspectFlags, command: Command) => {
       if (flags.tokenFile !== undefined || command.getOptionValueSource('dataDir') !== 'default')
         return inspect(target, flags);
@@ -55,7 +55,25 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
     const { code, message } = answer.error;
     throw new CliError(EXIT_BY_CODE[code] ?? EXIT.REFUSED, `${target} can't be inspected: ${message}`);
   }
-  show(flags, answer.value.view, (view) => describeView(view));
+  show(flags, await withBackends(answer.value.view), (view) => describeView(view));
+}
+
+/** The backend is the same on every node, so it is part of the output but not of the wire format. */
+async function withBackends(view: unknown): Promise<unknown> {
+  const { isValid } = await import('../../protocols/schema/check.ts');
+  const { Inspection } = await import('../../protocols/schema/views.ts');
+  if (!isValid(Inspection, view)) return view;
+  const { PREDICTION_BACKEND: backend } = await import('../../protocols/schema/model.ts');
+  const members = view.cluster.members.map((member) => ({
+    ...member,
+    capacity: member.capacity && { ...member.capacity, modelBackend: backend },
+  }));
+  return {
+    ...view,
+    cluster: { ...view.cluster, members },
+    capacity: { ...view.capacity, modelBackend: backend },
+    model: { ...view.model, backend },
+  };
 }
 
 /** The key of a node of this machine needs no token, and doesn't expire; a join token does from elsewhere. */

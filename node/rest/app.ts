@@ -35,6 +35,7 @@ import { tokenRoutes } from './routes/tokens.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayBeOld } from './staleness.ts';
 import { checkTenant } from './tenancy.ts';
+import { warnOfUnknownKeys } from './unknown-keys.ts';
 import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
 import { beginWait } from './wait-limit.ts';
@@ -203,6 +204,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
   });
 
   recordDeeds(app, context);
+  warnOfUnknownKeys(app);
 
   app.addHook('onSend', async (request, reply) => {
     if (context.mustClose(request.raw)) {

@@ -4,9 +4,6 @@ import type { Cancel } from '../ports.ts';
 import type { RestBackend } from './backend.ts';
 import { countRuns } from './run-metrics.ts';
 
-/** Of the process: gauges with names of counters, whose sums over the label `type` are the same. */
-const MISNAMED = ['handles', 'requests', 'resources'].map((what) => `nodejs_active_${what}_total`);
-
 export class RestMetrics {
   readonly #registry = new Registry();
   readonly #backend: RestBackend;
@@ -60,7 +57,6 @@ export class RestMetrics {
     if (!this.#processMetrics) {
       this.#processMetrics = true;
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 100 });
-      for (const name of MISNAMED) this.#registry.removeSingleMetric(name);
     }
     this.#feedNode();
     this.#feedCluster();
@@ -72,6 +68,7 @@ export class RestMetrics {
     const { consensus, objections, version, uptimeSeconds, modelVersion, room, starts, troubles } = health;
     const gauges = this.#node;
     gauges.info.set({ version }, 1);
+    gauges.infoAlias.set({ version }, 1);
     gauges.uptime.set(uptimeSeconds);
     if (modelVersion === null) gauges.modelVersion.remove({});
     else gauges.modelVersion.set(modelVersion);
@@ -122,6 +119,12 @@ function nodeGauges(registers: Registry[]) {
   const gauge = (name: string, help: string) => new Gauge({ name: `fsched_${name}`, help, registers });
   return {
     info: new Gauge({ name: 'fsched_build_info', help: 'Always 1.', labelNames: ['version'], registers }),
+    infoAlias: new Gauge({
+      name: 'fsched_info',
+      help: 'Alias of fsched_build_info.',
+      labelNames: ['version'],
+      registers,
+    }),
     uptime: gauge('uptime_seconds', 'Since the start of the daemon.'),
     modelVersion: gauge('model_version', "Of the predictor's weights in use; 0: as shipped."),
     diskFreeBytes: gauge('disk_free_bytes', 'Free where the room of this node is tightest.'),

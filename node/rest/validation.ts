@@ -8,14 +8,7 @@ import type { TSchema } from 'typebox';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { ApiError } from './errors.ts';
 import { stringify } from './raw-json.ts';
-
-type Described = {
-  readonly type?: string;
-  readonly properties?: Readonly<Record<string, Described>>;
-  readonly required?: readonly string[];
-  readonly items?: Described;
-  readonly additionalProperties?: unknown;
-};
+import { type Described, toleratesUnknownKeys, unknownKeys } from './unknown-keys.ts';
 
 /**
  * Turns the strings of a query into the numbers and booleans that its schema asks for; leaves the rest to the check.
@@ -41,32 +34,8 @@ function refuse(schema: TSchema, value: unknown, where: string): ApiError {
   return new ApiError('BAD_REQUEST', explain(schema, value));
 }
 
-/** Clients of the original may send it what they like. */
-const ORIGINAL = /^\/(controller|scheduler)\//;
-
-/** The first key that the schema doesn't know, with those that it does: a misspelt one would else do nothing, silently. */
-function findStranger(schema: Described, value: unknown): { key: string; known: readonly string[] } | null {
-  if (Array.isArray(value)) {
-    for (const item of schema.items === undefined ? [] : value) {
-      const found = findStranger(schema.items ?? {}, item);
-      if (found !== null) return found;
-    }
-    return null;
-  }
-  const { properties, additionalProperties } = schema;
-  if (properties === undefined || typeof value !== 'object' || value === null) return null;
-  for (const [key, own] of Object.entries(value)) {
-    const property = Object.hasOwn(properties, key) ? properties[key] : undefined;
-    if (property === undefined && additionalProperties === undefined)
-      return { key, known: Object.keys(properties) };
-    const found = property === undefined ? null : findStranger(property, own);
-    if (found !== null) return found;
-  }
-  return null;
-}
-
-export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart, url }) => {
-  const isStrict = httpPart !== 'params' && !ORIGINAL.test(url);
+export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart, method, url }) => {
+  const isStrict = httpPart !== 'params' && !toleratesUnknownKeys(method, url);
   const inQuery = httpPart === 'querystring';
   const where = inQuery ? 'query' : httpPart === 'params' ? 'path' : 'body';
   return (input: unknown) => {
@@ -77,10 +46,10 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
         ? (input ?? {})
         : input;
     if (!isValid(schema, value)) return { error: refuse(schema, value, where) };
-    const stranger = isStrict ? findStranger(schema as Described, value) : null;
-    if (stranger === null) return { value };
-    const { key, known } = stranger;
-    const message = `the ${where} has no ${JSON.stringify(key.slice(0, 64))}; it may have ${known.join(', ')}`;
+    const [unknown] = isStrict ? unknownKeys(schema as Described, value) : [];
+    if (unknown === undefined) return { value };
+    const { key, known } = unknown;
+    const message = `the ${where} has no ${key}; it may have ${known.join(', ')}`;
     return { error: new ApiError('BAD_REQUEST', message) };
   };
 };

@@ -5,6 +5,9 @@ import { moment, NodeId, name, Sha256, type Value, whole } from './fields.ts';
 /** Of the weights that the program ships with. */
 export const SHIPPED_VERSION = 0;
 
+/** Every node computes predictions in plain JavaScript. Only training uses other backends. */
+export const PREDICTION_BACKEND = 'cpu';
+
 const ModelScore = Type.Object(
   {
     loss: Type.Number({ description: 'Mean negative log likelihood; less is better. What decides.' }),

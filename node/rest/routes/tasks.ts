@@ -74,7 +74,8 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       const reach = reachOf(request);
       const seen = backend.tasks().filter((task) => sees(reach, task));
       const newestFirst = seen.sort((a, b) => b.createdAtMs - a.createdAtMs);
-      const { items, ...page } = pageOf(newestFirst, request.query, (task) => task);
+      const query = { limit: Number.POSITIVE_INFINITY, ...request.query };
+      const { items, ...page } = pageOf(newestFirst, query, (task) => task);
       return { tasks: items.map(presentTask), ...page };
     },
   });

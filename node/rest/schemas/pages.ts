@@ -29,6 +29,14 @@ export const PageQuery = {
   ),
 };
 
+/** For lists that are complete unless the caller sets a limit. */
+export const OptionalPageQuery = {
+  ...PageQuery,
+  limit: Type.Optional(
+    Type.Integer({ minimum: 1, maximum: MOST, description: 'Page size. Default: no limit.' }),
+  ),
+};
+
 /** What each page has beside its items. */
 export const pageProperties = {
   total: Type.Integer({ description: 'How many there are on all pages.' }),

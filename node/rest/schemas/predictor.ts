@@ -2,7 +2,12 @@
 import Type, { type Static } from 'typebox';
 import { type ExplainedPicture, explainSvg } from '../../../predictor/explain-svg.ts';
 import { FunctionName, InputSize, nullable, TaskId } from '../../../protocols/schema/fields.ts';
-import { DroppedModel, LearnedFrom, ModelVersion } from '../../../protocols/schema/model.ts';
+import {
+  DroppedModel,
+  LearnedFrom,
+  ModelVersion,
+  PREDICTION_BACKEND,
+} from '../../../protocols/schema/model.ts';
 import { Mode } from '../../../protocols/schema/run.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
@@ -17,16 +22,20 @@ export const Generosity = Type.Object(
 
 const { tasks, points } = jsonProperties(LearnedFrom.properties);
 
+const Backend = Type.String({ description: 'Backend that computes predictions.' });
+
 const ModelNode = Type.Object({
   id: Type.String(),
   name: Type.String(),
   alive: Type.Boolean(),
+  backend: nullable(Backend),
   version: nullable(Type.Integer({ description: 'That it uses. Null: none, or it was not heard yet.' })),
 });
 
 export const Model = Type.Object(
   {
     model: Type.String(),
+    backend: Backend,
     version: Type.Integer({ description: 'That the master uses; 0: what the program ships with.' }),
     description: Type.String(),
     generosity: Type.Number(),
@@ -50,6 +59,7 @@ export const Model = Type.Object(
     examples: [
       {
         model: 'fsched',
+        backend: PREDICTION_BACKEND,
         version: 1,
         description: 'A learned model of slowdown by bytes of cache.',
         generosity: -0.1,
@@ -72,7 +82,9 @@ export const Model = Type.Object(
           },
         ],
         dropped: [],
-        nodes: [{ id: '12D3KooWExample', name: 'alpha', alive: true, version: 1 }],
+        nodes: [
+          { id: '12D3KooWExample', name: 'alpha', alive: true, version: 1, backend: PREDICTION_BACKEND },
+        ],
         training: { running: null, last: 'version 1 was accepted' },
       },
     ],
@@ -153,6 +165,7 @@ const ExplanationBody = named('Explanation', {
     { description: 'That the ways are of: the largest of the cluster.' },
   ),
   model: Type.Object({
+    backend: Backend,
     name: Type.String(),
     version: nullable(Type.Integer()),
   }),
@@ -191,7 +204,7 @@ const explanationExample: ExplanationJson = {
   max_slowdown: 1.05,
   generosity: -0.1,
   cache: { ways: 4, way_bytes: 1048576 },
-  model: { name: 'fsched', version: 1 },
+  model: { name: 'fsched', version: 1, backend: PREDICTION_BACKEND },
   full_cache_seconds: 0.015,
   slowdown: [1.4, 1.01, 1, 1],
   quantiles: [
@@ -226,6 +239,7 @@ export const ExplanationAnswer = {
 
 export const presentModel = (view: PredictorView): ModelJson => ({
   model: view.info.name,
+  backend: PREDICTION_BACKEND,
   version: view.info.version ?? 0,
   description: view.info.description,
   generosity: view.generosity,
@@ -238,6 +252,7 @@ export const presentModel = (view: PredictorView): ModelJson => ({
     name: member.name,
     alive,
     version,
+    backend: version === null ? null : PREDICTION_BACKEND,
   })),
   training: {
     running: view.training.running && {
@@ -264,6 +279,7 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
   model: {
     name: explained.model.name,
     version: explained.model.version,
+    backend: PREDICTION_BACKEND,
   },
   full_cache_seconds: explained.prediction.fullCacheSeconds,
   slowdown: [...explained.prediction.slowdown],

@@ -11,7 +11,7 @@ import type { TaskView } from '../backend.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { NeedsShown, named, needsFields, presentNeeds } from './fields.ts';
 import { FunctionFields, presentFunctionFields } from './function-fields.ts';
-import { PageQuery, pageProperties } from './pages.ts';
+import { OptionalPageQuery, pageProperties } from './pages.ts';
 import { namesOf, SecretNames, SecretsField } from './secrets.ts';
 import { presentVariables, VariablesField } from './variables.ts';
 
@@ -184,7 +184,7 @@ const taskExample = {
   version: 1,
 };
 
-export const TaskQuery = Type.Object(PageQuery);
+export const TaskQuery = Type.Object(OptionalPageQuery);
 export const TaskList = Type.Object(
   { tasks: Type.Array(Task), ...pageProperties },
   {

@@ -279,6 +279,7 @@ const version = { version: 2, sha256: 'cd'.repeat(32), size: 81_920, ...origin }
 
 export const model: Model = {
   model: 'fsched',
+  backend: 'cpu',
   version: 2,
   description: 'A learned model.',
   generosity: -0.1,
@@ -287,8 +288,8 @@ export const model: Model = {
   versions: [{ ...version, version: 1, base: 0 }, version],
   dropped: [{ ...origin, base: 2, before: origin.after, after: { ...origin.before, loss: 0.8 } }],
   nodes: [
-    { id: PEER, name: 'alpha', alive: true, version: 2 },
-    { id: `${PEER}2`, name: 'beta', alive: false, version: null },
+    { id: PEER, name: 'alpha', alive: true, version: 2, backend: 'cpu' },
+    { id: `${PEER}2`, name: 'beta', alive: false, version: null, backend: 'cpu' },
   ],
   training: {
     // In the middle of an hour: however long the tests take, its age in hours stays the same.
@@ -310,7 +311,7 @@ export const explanation: Explanation = {
   max_slowdown: 1.2,
   generosity: -0.01,
   cache: { ways: 4, way_bytes: 2 ** 20 },
-  model: { name: 'fsched', version: 2 },
+  model: { name: 'fsched', version: 2, backend: 'cpu' },
   full_cache_seconds: 0.015,
   slowdown: [1.8, 1.1, 1.01, 1],
   quantiles: [

@@ -94,7 +94,9 @@ function lint(text: string): readonly string[] {
 
 test('metrics are named as Prometheus has it', async () => {
   await using rest = await startRest();
-  const text = await scrape(rest);
+  // These released names predate the naming rules.
+  const aliases = /^.*\b(fsched_info|nodejs_active_\w+_total)\b.*\n/gm;
+  const text = (await scrape(rest)).replace(aliases, '');
   assert.deepEqual(lint(text), []);
   const judged = spawnSync('promtool', ['check', 'metrics'], { input: text, encoding: 'utf8' });
   if (judged.error === undefined) assert.equal(judged.stdout + judged.stderr, '');

@@ -10,14 +10,15 @@ test('the model: what is in use, its versions, who holds which, what was dropped
   const { versions, dropped, ...more } = json as { versions: { version: number }[]; dropped: object[] };
   assert.deepEqual(more, {
     model: 'fake',
+    backend: 'cpu',
     version: 3,
     description: 'A fake.',
     generosity: -0.1,
     sha256: 'c'.repeat(64),
     current: 3,
     nodes: [
-      { id: 'node-a', name: 'name-node-a', alive: true, version: 3 },
-      { id: 'node-b', name: 'name-node-b', alive: false, version: null },
+      { id: 'node-a', name: 'name-node-a', alive: true, version: 3, backend: 'cpu' },
+      { id: 'node-b', name: 'name-node-b', alive: false, version: null, backend: null },
     ],
     training: {
       running: { since: new Date(NOW).toISOString(), tasks: 4, points: 30 },
@@ -98,7 +99,7 @@ test('explain: points, curve, band, choice', async () => {
     max_slowdown: 1.05,
     generosity: -0.1,
     cache: { ways: 4, way_bytes: 1 << 20 },
-    model: { name: 'fake', version: 3 },
+    model: { name: 'fake', version: 3, backend: 'cpu' },
     full_cache_seconds: 2,
     slowdown: [1.4, 1.01, 1, 1],
     quantiles: [

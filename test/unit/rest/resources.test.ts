@@ -77,6 +77,13 @@ test('tasks: newest first; one with its profiles; 404 with a sentence', async ()
   assert.deepEqual([long.status, long.json.message], [404, 'there is nothing with so long an id']);
 });
 
+test('tasks: without a limit, the list is complete', async () => {
+  await using rest = await startRest();
+  rest.backend.tables.tasks = Array.from({ length: 1001 }, (_, at) => aTask(`t${at}`, NOW + at));
+  const { json } = await rest.call('GET', '/tasks');
+  assert.deepEqual([(json.tasks as unknown[]).length, json.total, json.next], [1001, 1001, null]);
+});
+
 test('tasks: pages follow each other, also where the last task of one is gone', async () => {
   await using rest = await startRest();
   const { tables } = rest.backend;

@@ -166,10 +166,8 @@ test('what an endpoint does not know is refused by name, and changes nothing', a
   await using rest = await startRest();
   const body = { function_name: 'f', colour: 1 };
   const cases = [
-    ['POST', '/submit', body, /the body has no "colour"; it may have function_name, /],
     ['POST', '/runs/batch', { runs: [{ function_name: 'f' }, body] }, /the body has no "colour"/],
-    ['POST', '/submit?wate=1', { function_name: 'f' }, /the query has no "wate"; it may have wait/],
-    ['GET', '/runs?foo=1', undefined, /the query has no "foo"; it may have state, /],
+    ['GET', '/audit?foo=1', undefined, /the query has no "foo"; it may have limit, /],
   ] as const;
   for (const [method, path, sent, message] of cases) {
     const { status, json } = await rest.call(method, path, sent);
@@ -219,4 +217,21 @@ test('bad submissions are refused', async () => {
   assert.deepEqual(rest.backend.submissions, []);
   rest.backend.onSubmit = async () => fail({ code: 'NOT_FOUND', message: 'There is no function "f".' });
   assert.equal((await rest.call('POST', '/submit', { function_name: 'f' })).status, 404);
+});
+
+test('routes of the first release accept unknown keys with a warning', async () => {
+  await using rest = await startRest();
+  const { status, json, headers } = await rest.call('POST', '/submit?wate=1', { function_name: 'f', 色: 1 });
+  assert.equal(status, 202);
+  assert.equal(rest.backend.submissions.length, 1);
+  assert.deepEqual(json.warnings, [
+    'ignored unknown key "wate" in the query',
+    'ignored unknown key "色" in the body',
+  ]);
+  assert.match(String(headers['fsched-warning']), /"wate" in the query; .* in the body/);
+  for (const path of ['/runs', '/tasks']) {
+    const listed = await rest.call('GET', `${path}?_=1`);
+    assert.deepEqual([listed.status, listed.json.warnings], [200, ['ignored unknown key "_" in the query']]);
+    assert.equal((await rest.call('GET', path)).json.warnings, undefined);
+  }
 });

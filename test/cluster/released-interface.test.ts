@@ -1,0 +1,31 @@
+/** Routes, fields, flags, config keys, metrics and client exports of each release, as recorded by compat/record.ts. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { ROOT } from '../compat/checkout.ts';
+import { listInterface } from '../compat/interface.ts';
+import { TestCluster } from '../support/daemon-process.ts';
+
+test('nothing of a released interface is missing', async () => {
+  await using cluster = await TestCluster.of(1);
+  const node = cluster.first;
+  // Some metrics have labels only after a benchmark and a run.
+  const task_id = await node.upload('sample.sh', 'true', { command: 'sh' });
+  await node.post('/controller/task/benchmark', {
+    task_id,
+    command: 'sh',
+    input_size: 1,
+    profiler: 'wallclock',
+  });
+  await node.post('/submit?wait=120', { function_name: 'sample', parameters: { input_size: 1 } });
+  const current = new Set(await listInterface(ROOT, node));
+  const missing = ['83533c5', '6155459'].flatMap((release) =>
+    readFileSync(join(ROOT, `test/compat/fixtures/${release}.txt`), 'utf8')
+      .trimEnd()
+      .split('\n')
+      .filter((item) => !current.has(item))
+      .map((item) => `${release}: ${item}`),
+  );
+  assert.ok(missing.length === 0, `missing:\n${missing.join('\n')}`);
+});
