@@ -424,6 +424,7 @@ async function startParts(
     troubles,
     room: () => reserve.room,
     starts: () => launcher.starts,
+    limits: () => launcher.limitStatus,
     logger: log('blobs'),
   });
   const trusted = (): ReadonlySet<number> => trustedUsers(process.geteuid?.() ?? -1, launcher.speaksAsDaemon);

@@ -1,17 +1,16 @@
-/** What would keep a run from its neighbours here: user, sandbox, limits. */
-import { constants } from 'node:fs';
-import { access, chmod, mkdtemp, readFile, rm } from 'node:fs/promises';
+/** What would keep a run from its neighbours here: user and sandbox. */
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
 import type { NativeLauncher } from '../launcher/native-launcher.ts';
 import type { Clock, Logger } from '../ports.ts';
 import { resolveProgram } from '../worker/command.ts';
-import { findOwnCgroup } from '../worker/isolation/cgroup-tree.ts';
 import { openIsolation, UNFILTERED } from '../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../worker/isolation/run-user.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from '../worker/isolation/types.ts';
 import { formatUidRange } from '../worker/isolation/uid-range.ts';
+import { explainUserNamespaces } from '../worker/isolation/user-namespaces.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 
 /** What went wrong is told by the findings. */
@@ -35,27 +34,6 @@ export async function checkIsolation(
   const exists = await succeeds(resolveIdentity(runAs));
   const sandbox = await checkSandbox(config, exists ? runAs : null, searchPath, { clock, native });
   return [await checkUser(runAs, config.sandbox !== 'off' && sandbox.state === 'ok'), sandbox];
-}
-
-/** Looks only: a node started from here would have the same group, and may have to move within it. */
-export async function checkCgroups(): Promise<Finding> {
-  const own = findOwnCgroup();
-  const why =
-    own === null
-      ? 'there is no cgroup v2 on this machine: boot with the unified hierarchy'
-      : await lacks(own);
-  return why === null
-    ? finding('cgroups', 'ok', `${own}, where the node is alone in it`)
-    : finding('cgroups', 'missing', `runs are limited by prlimit only: ${why}`);
-}
-
-async function lacks(group: string): Promise<string | null> {
-  const controllers = await readFile(join(group, 'cgroup.controllers'), 'utf8').catch(() => '');
-  const lacking = ['memory', 'pids'].filter((name) => !controllers.split(/\s+/).includes(name));
-  if (lacking.length > 0)
-    return `${group} has no ${lacking.join(' and no ')} controller: delegate them to the node (Delegate=yes)`;
-  if (await succeeds(access(join(group, 'cgroup.subtree_control'), constants.W_OK))) return null;
-  return `${group} is not delegated to this user: start the node as a service with Delegate=yes`;
 }
 
 async function checkUser(runAs: IsolationOptions['runAs'], sandboxed: boolean): Promise<Finding> {
@@ -105,7 +83,9 @@ async function checkSandbox(
   } catch (error) {
     if (!(error instanceof IsolationError)) throw error;
     const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';
-    const allow = 'in a container allow SYS_ADMIN and NET_ADMIN, elsewhere user namespaces';
+    const allow =
+      explainUserNamespaces(own.native?.path ?? null) ??
+      'in a container allow SYS_ADMIN and NET_ADMIN, elsewhere user namespaces';
     const why = found.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
     const state = config.sandbox === 'on' ? 'failed' : 'missing';
     const reach = 'they see the files and the network of this machine, as far as their user may';

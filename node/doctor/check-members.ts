@@ -73,8 +73,11 @@ async function askOthers(
   return answers.filter((answer) => answer !== null).filter(({ view }) => view.node.id !== self);
 }
 
-export async function checkMembers(config: NodeConfig, clock: Clock): Promise<readonly Finding[]> {
-  const own = await askOwnNode(config, clock);
+export async function checkMembers(
+  config: NodeConfig,
+  own: MemberAnswer | null,
+  clock: Clock,
+): Promise<readonly Finding[]> {
   const others = await askOthers(config, own, clock);
   const reached = own === null ? [] : [judgeWayBack(own.view, others)];
   return [judgeClock(others), ...reached.filter((found) => found !== null)];

@@ -140,6 +140,10 @@ async function checkPort(what: string, flag: string, place: HostPort, own: numbe
     return finding(what, 'failed', `${shown} can't be listened on (${code}): name another with ${flag}`);
   const holder = await holderOf(place.port);
   if (holder !== null && holder.pid === own) return finding(what, 'ok', `${shown} is its node's`);
+  if (holder?.isNode) {
+    const message = `${shown} is in use by another fsched node (process ${holder.pid}): examine that node with its --config or --data-dir, or name another port with ${flag}`;
+    return finding(what, 'failed', message);
+  }
   const by = holder === null ? '' : ` by ${holder.program}: kill ${holder.pid}`;
   const advice = holder === null ? ': stop what uses it' : '';
   return finding(what, 'failed', `${shown} is in use${by}${advice}, or name another with ${flag}`);

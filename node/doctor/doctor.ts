@@ -16,8 +16,9 @@ import { canMeasure } from '../worker/disk-usage.ts';
 import { detectExecChain } from '../worker/exec-chain.ts';
 import { findValgrind } from '../worker/profilers/valgrind.ts';
 import { checkHardening } from './check-hardening.ts';
-import { checkCgroups, checkIsolation, SILENT } from './check-isolation.ts';
-import { checkMembers } from './check-members.ts';
+import { checkIsolation, SILENT } from './check-isolation.ts';
+import { checkLimits } from './check-limits.ts';
+import { askOwnNode, checkMembers } from './check-members.ts';
 import {
   checkDataDirectory,
   checkExecutable,
@@ -67,11 +68,12 @@ async function examineWith(
   clock: Clock,
   launcher: NativeLauncher | null,
 ): Promise<readonly Finding[]> {
+  const own = await askOwnNode(config, clock);
   const found = await Promise.all([
     checkNode(),
     checkPython(searchPath),
     checkTools(searchPath, launcher !== null),
-    checkCgroups(),
+    checkLimits(config, own?.view.limits),
     checkIsolation(config, searchPath, clock, launcher),
     checkValgrind(searchPath),
     checkResctrl(config),
@@ -82,7 +84,7 @@ async function examineWith(
     checkFind(),
     checkPorts(config),
     checkReach(config),
-    checkMembers(config, clock),
+    checkMembers(config, own, clock),
     checkHardening(config, clock),
   ]);
   return found.flat();

@@ -59,13 +59,15 @@ export async function listenersOf(pid: number): Promise<readonly Listener[]> {
 /** Which process listens on a port; null: it can't be seen by this user. */
 export async function holderOf(
   port: number,
-): Promise<{ readonly pid: number; readonly program: string } | null> {
+): Promise<{ readonly pid: number; readonly program: string; readonly isNode: boolean } | null> {
   const wanted = (await listeners()).filter((each) => each.port === port).map(({ inode }) => inode);
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const sockets = await socketsOf(pid);
     if (!wanted.some((inode) => sockets.has(inode))) continue;
     const program = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
-    return { pid: Number(pid), program };
+    const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).split('\0');
+    const isNode = /(^|\/)fsched(\.m?js)?$/.test(words[words.indexOf('start') - 1] ?? '');
+    return { pid: Number(pid), program, isNode };
   }
   return null;
 }

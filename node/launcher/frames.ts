@@ -31,7 +31,7 @@ export interface ProgramOrder {
   readonly user: { readonly uid: number; readonly gid: number } | null;
   /** CPUs that it is kept to; empty: all. */
   readonly cpus: readonly number[];
-  /** By the names of prlimit(1): core, data, fsize, nofile, nproc. */
+  /** By the names of prlimit(1): core, fsize, nofile, nproc. */
   readonly limits: ReadonlyMap<string, number>;
   /** Path of the `cgroup.procs` that it enters. */
   readonly groupFile: string | null;

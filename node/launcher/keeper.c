@@ -55,7 +55,7 @@ static void set_limits(char *text) {
   static const struct {
     const char *name;
     int resource;
-  } LIMITS_BY_NAME[] = {{"core", RLIMIT_CORE}, {"fsize", RLIMIT_FSIZE}, {"nofile", RLIMIT_NOFILE}, {"data", RLIMIT_DATA}, {"nproc", RLIMIT_NPROC}};
+  } LIMITS_BY_NAME[] = {{"core", RLIMIT_CORE}, {"fsize", RLIMIT_FSIZE}, {"nofile", RLIMIT_NOFILE}, {"nproc", RLIMIT_NPROC}};
   for (char *rest = text, *item; (item = strsep(&rest, ",")) != NULL;) {
     char *value = strchr(item, '=');
     if (value == NULL) continue;
@@ -106,6 +106,8 @@ static int start_program(void *argument) {
   setsid();
   step = GROUP;
   if (group_fd >= 0) MUST(write(group_fd, "0", 1));
+  /* Only now: with the nsdelegate mount option, a process cannot join a group outside its cgroup namespace. */
+  if (has_word(order->view, "--unshare-cgroup-try")) (void)unshare(CLONE_NEWCGROUP);
   step = CPUS;
   if (order->cpus != NULL) pin(order->cpus);
   step = LIMITS;

@@ -298,8 +298,8 @@ static int namespaces_of(char *const *view) {
     const char *option;
     int flag;
   } NAMESPACE_OPTIONS[] = {
-      {"--unshare-pid", CLONE_NEWPID}, {"--unshare-ipc", CLONE_NEWIPC},           {"--unshare-uts", CLONE_NEWUTS},
-      {"--unshare-net", CLONE_NEWNET}, {"--unshare-cgroup-try", CLONE_NEWCGROUP}, {"--unshare-user", CLONE_NEWUSER},
+      {"--unshare-pid", CLONE_NEWPID}, {"--unshare-ipc", CLONE_NEWIPC}, {"--unshare-uts", CLONE_NEWUTS},
+      {"--unshare-net", CLONE_NEWNET}, {"--unshare-user", CLONE_NEWUSER},
   };
   int flags = *view == NULL ? 0 : CLONE_NEWNS;
   for (size_t i = 0; i < sizeof NAMESPACE_OPTIONS / sizeof *NAMESPACE_OPTIONS; i++)

@@ -7,6 +7,7 @@ import type { ModelHost } from '../../predictor/model-host.ts';
 import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../protocols/schema/capacity.ts';
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { Platforms } from '../../protocols/schema/function.ts';
+import type { LimitStatus } from '../../protocols/schema/limits.ts';
 import type { Inspection } from '../../protocols/schema/views.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -34,7 +35,7 @@ export interface SelfDescriptionDependencies extends ClusterViewDependencies {
   readonly profilers: Pick<ProfilerSet, 'names'>;
   readonly interpreters: Pick<Interpreters, 'missing'>;
   readonly functions: { readonly platforms: Platforms };
-  readonly launcher: { readonly allowsNetwork: boolean };
+  readonly launcher: { readonly allowsNetwork: boolean; readonly limitStatus: LimitStatus | null };
   readonly host: Pick<ModelHost, 'info'>;
   readonly modelKeeper: Pick<ModelKeeper, 'trouble'>;
   readonly seat: Pick<MasterSeat, 'master'>;
@@ -109,7 +110,7 @@ export class SelfDescription {
   }
 
   inspection(): Inspection {
-    const { mesh, worker, tables, host, modelKeeper, heard, rest } = this.#deps;
+    const { mesh, worker, tables, host, modelKeeper, heard, rest, launcher } = this.#deps;
     const { name, version } = this.#options;
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
@@ -117,6 +118,7 @@ export class SelfDescription {
       peers: mesh.peers(),
       capacity: this.capacity(),
       held: worker.held(),
+      ...(launcher.limitStatus && { limits: launcher.limitStatus }),
       digest: heard(),
       model: { ...host.info(), current: tables.models.current, trouble: modelKeeper.trouble },
       tables: { versions: tables.versions(), fingerprint: tables.fingerprint() },

@@ -44,7 +44,7 @@ async function startNatively(
   const { isolator, kill, clock } = dependencies;
   const preparedAtMs = clock.nowMs();
   const isolated = await isolator.order(order.user, order.cpus, directory, prepared.program, access);
-  const group = isolator.createGroup(basename(directory), order.memoryBytes);
+  const group = isolator.createGroup(basename(directory), order);
   const started = await launcher.start({
     ...isolated,
     environment,

@@ -1,6 +1,7 @@
 /** The real adapter of the process port: Linux processes. */
 import { realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { LimitStatus } from '../../protocols/schema/limits.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { NativeLauncher } from '../launcher/native-launcher.ts';
 import type { Clock, Logger } from '../ports.ts';
@@ -110,6 +111,11 @@ export class ProcessLauncher implements Launcher {
   /** Programs that were started, and how many of them stood ready. */
   get starts(): Readonly<Record<'cold' | 'warm', number>> {
     return this.#starts;
+  }
+
+  /** Null before the start. */
+  get limitStatus(): LimitStatus | null {
+    return this.#ready?.isolator.limitStatus ?? null;
   }
 
   /** Where programs work, once that is known. */

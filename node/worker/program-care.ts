@@ -22,11 +22,14 @@ export interface CareDependencies {
 }
 
 export class ProgramCare {
-  /** Aborts when the program is to end, be it ordered or for what it keeps on disk. */
+  /** Aborts when the program is to end, on request or because it exceeds a disk or memory limit. */
   readonly kills: AbortSignal;
   readonly #program: CaredProgram;
   readonly #deps: CareDependencies;
   readonly #unwatch: (() => void) | undefined;
+  readonly #unwatchMemory: (() => void) | undefined;
+  readonly #memoryLimitBytes: number | null;
+  #isOverMemory = false;
   #overDisk: string | null = null;
 
   constructor(program: CaredProgram, dependencies: CareDependencies) {
@@ -36,10 +39,25 @@ export class ProgramCare {
     const { disk, isolator, kill } = dependencies;
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
+    const uid = order.user.own ? order.user.user.uid : null;
+    this.#memoryLimitBytes = isolator.memoryLimitBytes(order.memoryBytes);
+    if (group === null && this.#memoryLimitBytes !== null) {
+      this.#unwatchMemory = isolator.memoryWatch.watch({
+        name: directory,
+        pid,
+        uid,
+        hasSubreaper: isolator.launcher !== null,
+        limitBytes: this.#memoryLimitBytes,
+        onExceeded: () => {
+          this.#isOverMemory = true;
+          full.abort();
+        },
+      });
+    }
     this.#unwatch = disk?.watch({
       directory,
       pid,
-      uid: order.user.own ? order.user.user.uid : null,
+      uid,
       reachesShared: !isolator.sandboxed,
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
@@ -56,10 +74,9 @@ export class ProgramCare {
     return this.#overDisk;
   }
 
-  /** The limit of all its processes together, for which the kernel killed some; null: it killed none. */
+  /** The memory limit for which it was killed; null: it was not. */
   get outOfMemoryAtBytes(): number | null {
-    const { group, order } = this.#program;
-    return group?.wasOutOfMemory() ? this.#deps.isolator.memoryLimitBytes(order.memoryBytes) : null;
+    return this.#isOverMemory || this.#program.group?.wasOutOfMemory() ? this.#memoryLimitBytes : null;
   }
 
   /**
@@ -83,6 +100,7 @@ export class ProgramCare {
   /** Removes what belonged to it, once nothing of it is alive. Whether its directory is out of the way. */
   async end(exit: ProcessExit): Promise<boolean> {
     const { group, onExit } = this.#program;
+    this.#unwatchMemory?.();
     const [isAway] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();
     return isAway;

@@ -83,7 +83,7 @@ async function spawnProgram(
   { isolator, pipes, shell }: StartDependencies,
 ): Promise<Spawned> {
   const words = await isolator.wrap(order.user, order.cpus, directory, program, access);
-  const group = isolator.createGroup(basename(directory), order.memoryBytes);
+  const group = isolator.createGroup(basename(directory), order);
   const held = group !== null || order.enter != null;
   const [file, ...args] = held ? latched(shell, words) : words;
   let streams: ProgramStreams | null = null;

@@ -3,11 +3,13 @@
  * The daemon makes them below its own group where that was delegated to it, or is the root; cgroup-v2.rst,
  * "Delegation" and "No Internal Process Constraint". A group may be made of files on a ram disk in tests.
  */
-import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { orNull } from '../../or-null.ts';
+import { pause } from '../../pause.ts';
 import type { Clock } from '../../ports.ts';
+import { readCgroupMembers } from './cgroup-members.ts';
 import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';
 
@@ -24,6 +26,11 @@ export interface CgroupOptions {
 const REQUIRED = ['memory', 'pids'];
 /** Limits of time, and counts of what is written. */
 const OPTIONAL = ['cpu', 'io'];
+/** A helper that forks while it is being moved leaves a child behind. */
+const MOVE_ROUNDS = 20;
+
+export const NO_CGROUP_V2 =
+  'there is no cgroup v2 on this machine; boot with systemd.unified_cgroup_hierarchy=1';
 
 export class CgroupTree {
   readonly #own: string;
@@ -43,12 +50,14 @@ export class CgroupTree {
   /** The failure says why there are none. Groups that an earlier start of the daemon left are killed and removed. */
   static async open(options: CgroupOptions, clock: Clock): Promise<Outcome<CgroupTree, string>> {
     const own = options.own ?? findOwnCgroup();
-    if (own === null) return fail('there is no cgroup v2 on this machine');
+    if (own === null) return fail(NO_CGROUP_V2);
     const required = options.required ?? REQUIRED;
     const available = readWords(join(own, 'cgroup.controllers'));
     const missing = required.filter((name) => !available.includes(name));
     if (missing.length > 0) {
-      return fail(`the control group of the node (${own}) has no ${missing.join(' and no ')} controller`);
+      return fail(
+        `the control group of the node (${own}) has no ${missing.join(' and no ')} controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
+      );
     }
     const controllers = [...required, ...OPTIONAL.filter((name) => available.includes(name))];
     const tree = new CgroupTree(own, options.tag, controllers, clock);
@@ -64,6 +73,10 @@ export class CgroupTree {
   /** Whether the run's memory and processes are limited by its group. */
   get limits(): boolean {
     return REQUIRED.every((name) => this.#controllers.includes(name));
+  }
+
+  get limitsCpu(): boolean {
+    return this.#controllers.includes('cpu');
   }
 
   /** A new group without processes. Throws when it can't be made. */
@@ -90,33 +103,36 @@ export class CgroupTree {
 
   async #make(): Promise<void> {
     await this.#sweep();
-    orNull(() => mkdirSync(this.#runs));
-    readdirSync(this.#runs);
-    this.#enableBelow();
+    if (!existsSync(this.#runs)) mkdirSync(this.#runs);
+    await this.#enableBelow();
     const words = this.#controllers.map((name) => `+${name}`).join(' ');
     writeFileSync(join(this.#runs, 'cgroup.subtree_control'), words);
   }
 
-  /** The group that has processes can't pass controllers on, unless it is the root: the daemon moves out of the way. */
-  #enableBelow(): void {
+  /** Only the root group can both hold processes and pass controllers on, so the daemon and its helpers move to a leaf. */
+  async #enableBelow(): Promise<void> {
     const control = join(this.#own, 'cgroup.subtree_control');
     const enabled = readWords(control);
     const wanted = this.#controllers.filter((name) => !enabled.includes(name));
     if (wanted.length === 0) return;
-    const enable = () => writeFileSync(control, wanted.map((name) => `+${name}`).join(' '));
-    try {
-      enable();
-      return;
-    } catch (error) {
-      if (codeOf(error) !== 'EBUSY') throw error;
-    }
-    orNull(() => mkdirSync(this.#leaf));
-    writeFileSync(join(this.#leaf, 'cgroup.procs'), String(process.pid));
-    try {
-      enable();
-    } catch (error) {
-      writeFileSync(join(this.#own, 'cgroup.procs'), String(process.pid));
-      throw error;
+    const move = (pids: readonly number[], group: string): void => {
+      for (const pid of pids) orNull(() => writeFileSync(join(group, 'cgroup.procs'), String(pid)));
+    };
+    for (let round = 0; ; round++) {
+      try {
+        writeFileSync(control, wanted.map((name) => `+${name}`).join(' '));
+        return;
+      } catch (error) {
+        const members = codeOf(error) === 'EBUSY' ? readCgroupMembers(this.#own) : null;
+        if (members === null || members.foreign.length > 0 || round === MOVE_ROUNDS) {
+          if (round > 0) move(readCgroupMembers(this.#leaf).own, this.#own);
+          throw error;
+        }
+        mkdirSync(this.#leaf, { recursive: true });
+        move(members.own, this.#leaf);
+        // An exiting process cannot be moved, but still counts.
+        await pause(this.#clock, round * 5);
+      }
     }
   }
 

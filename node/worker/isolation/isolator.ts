@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
+import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Isolation } from '../../../protocols/schema/run.ts';
 import type { ProgramOrder, View } from '../../launcher/frames.ts';
 import type { NativeLauncher } from '../../launcher/native-launcher.ts';
@@ -12,12 +13,15 @@ import type { ExecChain } from '../exec-chain.ts';
 import { giveTo } from '../work-directory.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
 import { isInside } from './installation.ts';
+import { statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
+import type { MemoryWatch } from './memory-watch.ts';
 import { reach } from './reach.ts';
 import type { RunCgroup } from './run-cgroup.ts';
 import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
 import { type Sandbox, SHOWN_SECRETS } from './sandbox.ts';
 import type { IsolationOptions, LentUser, RunAccess, RunUser } from './types.ts';
+import { UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
 
 export interface IsolationParts {
@@ -28,6 +32,9 @@ export interface IsolationParts {
   readonly users: RunUsers;
   readonly sandbox: Sandbox | null;
   readonly cgroups: CgroupTree | null;
+  /** Why `cgroups` is null. */
+  readonly cgroupFailure: string | null;
+  readonly memoryWatch: MemoryWatch;
 }
 
 /** What bubblewrap itself adds inside its user namespace. */
@@ -50,7 +57,8 @@ export class Isolator implements AsyncDisposable {
     this.#options = options;
     this.#parts = parts;
     this.root = own.root;
-    this.notes = own.notes;
+    const { warning } = this.limitStatus;
+    this.notes = warning === undefined || options.limits === UNLIMITED ? own.notes : [warning, ...own.notes];
   }
 
   /** Whom a run in this directory goes by; null when all users are in use. Throws when the disk refuses. */
@@ -63,9 +71,12 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.users.recover();
   }
 
-  /** What of users that runs had as their own can't be swept; null: nothing. */
+  /** Leftovers of run users that cannot be removed, and a configured CPU limit that does not hold; null: neither. */
   get trouble(): string | null {
-    return this.#parts.users.trouble;
+    const isUnenforced = this.#options.limits.cpus !== null && this.#parts.cgroups?.limitsCpu !== true;
+    const unenforced =
+      isUnenforced && '--cpu-limit is not enforced: run "fsched doctor" for the cause, or remove it';
+    return [this.#parts.users.trouble, unenforced].filter(Boolean).join('; ') || null;
   }
 
   /** Whom directories and files of its programs must belong to; null: the daemon's own user. */
@@ -162,9 +173,31 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Null where the daemon can make none. Throws when the machine has no room for more. */
-  createGroup(name: string, memoryBytes?: number): RunCgroup | null {
-    const limits = { ...this.#options.limits, memoryBytes: this.memoryLimitBytes(memoryBytes) };
+  createGroup(
+    name: string,
+    requested: { readonly memoryBytes?: number; readonly cpuLimit?: number } = {},
+  ): RunCgroup | null {
+    const quotas = [requested.cpuLimit, this.#options.limits.cpus].filter((quota) => quota != null);
+    const limits = {
+      ...this.#options.limits,
+      memoryBytes: this.memoryLimitBytes(requested.memoryBytes),
+      cpus: quotas.length === 0 ? null : Math.min(...quotas),
+    };
     return this.#parts.cgroups?.create(name, limits) ?? null;
+  }
+
+  /** Limits the memory of runs that have no control group. */
+  get memoryWatch(): MemoryWatch {
+    return this.#parts.memoryWatch;
+  }
+
+  get limitStatus(): LimitStatus {
+    const { cgroups, cgroupFailure, launcher, chain, identity } = this.#parts;
+    if (cgroupFailure === null) return statusWithCgroups(cgroups?.limitsCpu === true);
+    return statusWithoutCgroups(cgroupFailure, {
+      hasRlimits: (launcher ?? chain.prlimit) !== null,
+      runsAsRoot: identity.kind !== 'own' && identity.user.uid === 0,
+    });
   }
 
   /** Whether a program may speak to what listens on loopback as the daemon's own user. */
@@ -240,8 +273,6 @@ export class Isolator implements AsyncDisposable {
     ];
     if (this.#parts.cgroups?.limits !== true) {
       const counted = processes === null ? null : await this.#countTasks(lent);
-      // Not the address space: run-times reserve far more of it than they ever use.
-      limits.push(['data', this.memoryLimitBytes(access.memoryBytes)]);
       if (processes !== null && counted !== null) limits.push(['nproc', processes + counted]);
     }
     return new Map(limits.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])));

@@ -13,13 +13,16 @@ import { whyRefused } from '../native-program.ts';
 import { removeTree } from '../remove-tree.ts';
 import { CgroupTree } from './cgroup-tree.ts';
 import { type IsolationParts, Isolator } from './isolator.ts';
+import { MemoryWatch } from './memory-watch.ts';
+import type { RunCgroup } from './run-cgroup.ts';
 import { type Identity, resolveIdentity, warningOf } from './run-user.ts';
 import { OwnUsers, oneUser, type RunUsers } from './run-users.ts';
 import { Sandbox } from './sandbox.ts';
 import { filterFor } from './seccomp/filter.ts';
 import { FilterFile } from './seccomp/filter-file.ts';
-import { IsolationError, type IsolationOptions, type LentUser } from './types.ts';
+import { IsolationError, type IsolationOptions, type LentUser, UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
+import { explainUserNamespaces } from './user-namespaces.ts';
 
 /** Told with a sandbox that filters nothing. */
 export const UNFILTERED =
@@ -67,15 +70,47 @@ export async function openIsolation(
     );
   }
   const { clock } = dependencies;
-  const limits = (native ?? chain.prlimit) !== null;
-  const cgroups = await openCgroups(options, place.tag, { limits, clock, notes });
-  const parts = { launcher: native, chain, identity, cgroups };
-  const trial: Trial = { options, place, parts, dependencies, notes };
+  const open = async (cgroups: CgroupTree | null, cgroupFailure: string | null) => {
+    const parts = {
+      launcher: native,
+      chain,
+      identity,
+      cgroups,
+      cgroupFailure,
+      memoryWatch: new MemoryWatch(clock),
+    };
+    const trial: Trial = { options, place, parts, dependencies, notes: [...notes] };
+    return { trial, isolator: (await openSandboxed(trial)) ?? (await openPlain(trial)) };
+  };
+  // A node whose limits are all "none" still needs groups, for the limits that runs request.
+  const tree =
+    options.limits === UNLIMITED
+      ? fail('no limits were requested')
+      : await CgroupTree.open({ tag: place.tag }, clock);
+  if (!tree.ok) return (await open(null, tree.error)).isolator;
   try {
-    return (await openSandboxed(trial)) ?? (await openPlain(trial));
+    const { trial, isolator } = await open(tree.value, null);
+    const probed = await tryInGroup(isolator, trial);
+    if (probed.ok) return isolator;
+    await isolator[Symbol.asyncDispose]();
+    const reason = `a test program failed in one (${probed.error ?? 'it exited with an error'}); start the node as a service with Delegate=yes`;
+    return (await open(null, reason)).isolator;
   } catch (error) {
-    await cgroups?.close();
+    await tree.value.close();
     throw error;
+  }
+}
+
+/** Creating a group does not prove that a sandboxed program can join it. */
+async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<void, string | null>> {
+  let group: RunCgroup | null = null;
+  try {
+    group = isolator.createGroup('probe');
+    return await tryOut(isolator, trial, group?.entrance);
+  } catch (error) {
+    return fail(error instanceof Error ? error.message : String(error));
+  } finally {
+    await group?.remove();
   }
 }
 
@@ -113,9 +148,11 @@ async function openSandboxed(trial: Trial): Promise<Isolator | null> {
       filter?.close();
     }
   }
-  const without = bubblewrap.ok
-    ? 'bubblewrap does not work here (the kernel, or the container, may forbid namespaces)'
-    : 'bubblewrap is not installed';
+  const without =
+    explainUserNamespaces(launcher?.path ?? null) ??
+    (bubblewrap.ok
+      ? 'bubblewrap does not work here (the kernel, or the container, may forbid namespaces)'
+      : 'bubblewrap is not installed');
   const why =
     refused === null
       ? without
@@ -200,6 +237,7 @@ async function openUsers({ place, parts, dependencies }: Trial, reachesShared: b
 async function tryOut(
   isolator: Isolator,
   { place, parts, dependencies }: Trial,
+  groupFile: string | null = null,
 ): Promise<Outcome<void, string | null>> {
   const lent = forTrial(parts.identity);
   const owner = isolator.ownerOf(lent);
@@ -217,11 +255,16 @@ async function tryOut(
     const program = [shell.value, '-c', script, ...args] as const;
     const environment = { PATH: searchPath };
     if (launcher !== null) {
-      const tried = await launcher.tries(await isolator.order(lent, [], directory, program), environment);
+      const tried = await launcher.tries(
+        await isolator.order(lent, [], directory, program),
+        environment,
+        groupFile,
+      );
       return tried.ok ? tried : fail(tried.error && whyRefused(tried.error));
     }
     const words = await isolator.wrap(lent, [], directory, program);
-    return (await succeeds(words, environment, directory, isolator.openFilter()))
+    const enter = groupFile === null ? [] : [shell.value, '-c', 'echo $$ > "$0" && exec "$@"', groupFile];
+    return (await succeeds([...enter, ...words], environment, directory, isolator.openFilter()))
       ? succeed(undefined)
       : fail(null);
   };
@@ -249,20 +292,6 @@ function forTrial(identity: Identity): LentUser {
   if (identity.kind !== 'own') return { user: identity.user, own: false, release };
   const { last } = identity.range;
   return { user: { name: String(last), uid: last, gid: last }, own: true, release };
-}
-
-async function openCgroups(
-  { limits }: IsolationOptions,
-  tag: string,
-  own: { readonly limits: boolean; readonly clock: Clock; readonly notes: string[] },
-): Promise<CgroupTree | null> {
-  const { clock, notes } = own;
-  if (Object.values(limits).every((limit) => limit === null)) return null;
-  const opened = await CgroupTree.open({ tag }, clock);
-  if (opened.ok) return opened.value;
-  const instead = own.limits ? 'by prlimit only' : 'and prlimit (util-linux) does not work here';
-  notes.push(`runs are not limited by control groups, ${instead}: ${opened.error}`);
-  return null;
 }
 
 /** Among directories of others only one of our own is taken: somebody could have put theirs in its place. */

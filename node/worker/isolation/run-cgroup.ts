@@ -47,8 +47,9 @@ export class RunCgroup {
 
   /** Whether the kernel killed something of it because its memory was used up. */
   wasOutOfMemory(): boolean {
-    const count = /^oom_kill (\d+)$/m.exec(orNull(() => this.#read('memory.events')) ?? '')?.[1];
-    return Number(count ?? 0) > 0;
+    const events = orNull(() => this.#read('memory.events')) ?? '';
+    // `oom_kill` alone also counts kills for which the machine, not this limit, ran out.
+    return /^oom [1-9]/m.test(events) && /^oom_kill [1-9]/m.test(events);
   }
 
   /** To disks, also by processes that are over; 0 where the kernel doesn't say (no `io` controller). */

@@ -23,7 +23,7 @@ export interface LentUser {
 
 /** Of one run; null: not limited. */
 export interface RunLimits {
-  /** By control group: all processes of the run together. By prlimit: writable private memory of each process. */
+  /** Memory in use by all processes of the run together. */
   readonly memoryBytes: number | null;
   /** CPUs' worth of time, such as 1.5; only by control group. */
   readonly cpus: number | null;

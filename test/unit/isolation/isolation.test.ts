@@ -38,13 +38,13 @@ describe('limits of a run', () => {
 
   test('are what was kept for it, where that is less', async () => {
     await using worker = await bench(limits({ memoryBytes: 1024 ** 3 }));
-    const run = (memoryBytes?: number) =>
-      worker.run('print(len(bytearray(200 << 20)))', {
+    const run = (memoryBytes?: number, seconds = 0) =>
+      worker.run(`import time; held = b'x' * (200 << 20); time.sleep(${seconds})`, {
         command: '/usr/bin/python3',
         ...(memoryBytes !== undefined && { memoryBytes }),
       });
     assert.equal((await run()).state, 'succeeded');
-    assert.equal((await run(100 * 1024 ** 2)).state, 'failed');
+    assert.equal((await run(100 * 1024 ** 2, 600)).state, 'failed');
     assert.equal((await run(2 ** 40)).state, 'succeeded');
   });
 

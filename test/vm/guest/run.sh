@@ -2,6 +2,6 @@
 # Runs as root in the virtual machine, which powers off afterwards.
 set -e
 trap 'journalctl --no-pager >/mnt/journal.log' EXIT
-dpkg --install /mnt/fsched_*.deb
+dpkg --install /mnt/fsched_*.deb >/dev/null
 python3 -B /mnt/test_service.py --verbose -k "*$(cat /mnt/pattern)*"
 touch /mnt/passed

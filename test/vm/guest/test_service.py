@@ -70,7 +70,12 @@ class Service(unittest.TestCase):
         self.assertNotIn("kill", output)
         self.assertRegex(output, "cgroups +missing")
 
-    def test_journal_priorities(self) -> None:
+    def test_journal_priorities_and_reload(self) -> None:
+        config = Path("/etc/fsched/config.json")
+        # This option needs a restart, so reloading it logs a warning.
+        config.write_text(json.dumps({**json.loads(config.read_text()), "diskLimit": "2GiB"}))
+        shell("systemctl reload fsched")
+        wait_until("the warning", lambda: "needRestart" in shell("journalctl --all -u fsched"))
         entries = [json.loads(line) for line in shell(f"journalctl --all -o json _PID={main_pid()}").splitlines()]
         records = [each for each in entries if each["MESSAGE"].startswith('{"level"')]
         seen = {(json.loads(each["MESSAGE"])["level"], each["PRIORITY"]) for each in records}
@@ -78,10 +83,6 @@ class Service(unittest.TestCase):
 
     def test_memory_limit(self) -> None:
         self.assert_memory_is_limited()
-
-    def test_reload(self) -> None:
-        shell("systemctl reload fsched")
-        wait_until("the reload", lambda: "configuration was read again" in shell("journalctl -u fsched"))
 
     def test_restart(self) -> None:
         shell("systemctl set-property --runtime fsched MemoryMax=2G && systemctl restart fsched")

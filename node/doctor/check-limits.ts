@@ -1,0 +1,49 @@
+/** Reports whether the limits of runs hold. */
+import { constants, existsSync } from 'node:fs';
+import { access, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { LimitStatus } from '../../protocols/schema/limits.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { readCgroupMembers } from '../worker/isolation/cgroup-members.ts';
+import { findOwnCgroup, NO_CGROUP_V2 } from '../worker/isolation/cgroup-tree.ts';
+import { statusWithCgroups, statusWithoutCgroups } from '../worker/isolation/limit-status.ts';
+import { type Finding, finding, succeeds } from './finding.ts';
+import { nodeIn } from './listeners.ts';
+
+/** @param reported by the running node, whose control group is not that of this command */
+export async function checkLimits(
+  { dataDir }: NodeConfig,
+  reported: LimitStatus | undefined,
+): Promise<Finding> {
+  if (reported !== undefined) return describe('the running node', reported);
+  const pid = await nodeIn(dataDir);
+  if (pid === null) return describe('a node started from this shell', await predictLimits(findOwnCgroup()));
+  const message = `the running node (process ${pid}) does not report its limits: restart it if fsched was upgraded`;
+  return finding('cgroups', 'missing', message);
+}
+
+const describe = (subject: string, { warning }: LimitStatus): Finding =>
+  warning === undefined
+    ? finding('cgroups', 'ok', `${subject} limits the memory, CPU time and processes of each run`)
+    : finding('cgroups', 'missing', `on ${subject}, ${warning}`);
+
+/** Predicts the status of a node that starts in this control group, without changing the group. */
+export async function predictLimits(group: string | null): Promise<LimitStatus> {
+  const without = (reason: string) => statusWithoutCgroups(reason, { hasRlimits: true, runsAsRoot: false });
+  if (group === null) return without(NO_CGROUP_V2);
+  const unusable = (problem: string) =>
+    without(
+      `${group} ${problem}; start the node as a service with Delegate=yes, on a system with only cgroup v2`,
+    );
+  const controllers = (await readFile(join(group, 'cgroup.controllers'), 'utf8').catch(() => '')).split(
+    /\s+/,
+  );
+  const missing = ['memory', 'pids'].filter((name) => !controllers.includes(name));
+  if (missing.length > 0) return unusable(`has no ${missing.join(' and no ')} controller`);
+  if (!(await succeeds(access(join(group, 'cgroup.subtree_control'), constants.W_OK))))
+    return unusable('is not delegated to this user');
+  // Only the root group has no type, and it may hold any processes.
+  if (existsSync(join(group, 'cgroup.type')) && readCgroupMembers(group).foreign.length > 0)
+    return unusable('holds other processes');
+  return statusWithCgroups(controllers.includes('cpu'));
+}

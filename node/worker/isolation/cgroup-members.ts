@@ -1,0 +1,20 @@
+/** Tells the daemon's own processes from others that share its control group. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readProcess } from '../../procfs.ts';
+
+/** `own` has this process, its descendants, and the wrapper that started it on behalf of an older Node. */
+export function readCgroupMembers(group: string): { own: number[]; foreign: number[] } {
+  const isWrapped = process.execArgv.some((word) => word.endsWith('/with-launcher.mjs'));
+  const root = isWrapped ? process.ppid : process.pid;
+  const members = { own: [] as number[], foreign: [] as number[] };
+  for (const word of readFileSync(join(group, 'cgroup.procs'), 'latin1').match(/\d+/g) ?? []) {
+    const pid = Number(word);
+    // A process of another PID namespace is listed as 0. One that has exited since does not count.
+    if (pid !== 0 && readProcess(pid) === null) continue;
+    let ancestor = pid;
+    while (ancestor !== root && ancestor !== 0) ancestor = readProcess(ancestor)?.parent ?? 0;
+    members[ancestor === root ? 'own' : 'foreign'].push(pid);
+  }
+  return members;
+}

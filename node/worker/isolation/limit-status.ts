@@ -1,0 +1,26 @@
+/** Describes which limits hold on this node, for the log, health and `fsched doctor`. Pure. */
+import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+
+const NO_CPU_LIMIT = '--cpus and --cpu-limit do not limit CPU time';
+
+export function statusWithCgroups(hasCpuController: boolean): LimitStatus {
+  const status = { memory: 'cgroup', cpus: 'cgroup', processes: 'cgroup' } as const;
+  if (hasCpuController) return status;
+  const warning = `${NO_CPU_LIMIT}: the node's control group has no cpu controller; set Delegate=yes on its service, and on user@.service if it is a user service`;
+  return { ...status, cpus: 'none', warning };
+}
+
+export function statusWithoutCgroups(
+  reason: string,
+  { hasRlimits, runsAsRoot }: { readonly hasRlimits: boolean; readonly runsAsRoot: boolean },
+): LimitStatus {
+  const gaps = [NO_CPU_LIMIT, 'memory is sampled, so a run can briefly exceed its limit'];
+  if (!hasRlimits) gaps.push('--process-limit and --open-file-limit need prlimit (util-linux)');
+  else if (runsAsRoot) gaps.push('--process-limit does not apply to root');
+  return {
+    memory: 'sampled',
+    cpus: 'none',
+    processes: hasRlimits && !runsAsRoot ? 'prlimit' : 'none',
+    warning: `runs are not limited by control groups (${gaps.join('; ')}): ${reason}`,
+  };
+}

@@ -1,0 +1,87 @@
+/**
+ * Enforces memory limits by sampling, on nodes without control groups. Resource limits cannot do this: RLIMIT_DATA and
+ * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
+ */
+import type { Clock } from '../../ports.ts';
+import { readProcess } from '../../procfs.ts';
+import { findMembers } from '../run-usage.ts';
+import { readProportionalMemory, readTreeMemory } from './memory-usage.ts';
+
+export interface WatchedProgram {
+  /** Unique among running programs. */
+  readonly name: string;
+  readonly pid: number;
+  /** Its user, if no other run shares it. */
+  readonly uid: number | null;
+  /** Whether its parent adopts its orphans, and has no other children. */
+  readonly hasSubreaper: boolean;
+  readonly limitBytes: number;
+  readonly onExceeded: () => void;
+}
+
+/** The next sample is due when a program that allocates at this rate would reach its limit. */
+const BYTES_PER_MS = 4 * 1024 ** 2;
+const MIN_INTERVAL_MS = 25;
+const MAX_INTERVAL_MS = 1000;
+/** How often the whole process table is searched for processes that a walk of the tree misses. */
+const SCAN_INTERVAL_MS = 2000;
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+export class MemoryWatch {
+  readonly #clock: Clock;
+  readonly #programs = new Set<WatchedProgram>();
+  #scanned: ReadonlyMap<string, readonly number[]> = new Map();
+  #scannedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Returns a function that stops watching. */
+  watch(program: WatchedProgram): () => void {
+    const clock = this.#clock;
+    let previous: ReadonlyMap<number, number> = new Map();
+    const schedule = (usedBytes: number, costMs: number): (() => void) => {
+      const dueMs = (program.limitBytes - usedBytes) / BYTES_PER_MS;
+      const floorMs = Math.max(MIN_INTERVAL_MS, this.#programs.size * 2, costMs * 10);
+      return clock.after(Math.min(MAX_INTERVAL_MS, Math.max(floorMs, dueMs)), () => void sample());
+    };
+    const sample = async (): Promise<void> => {
+      await this.#scanIfDue();
+      const startedAtMs = clock.monotonicMs();
+      const subreaper = program.hasSubreaper ? readProcess(program.pid)?.parent : undefined;
+      const roots = [subreaper ?? program.pid, program.pid, ...(this.#scanned.get(program.name) ?? [])];
+      const processes = (await readTreeMemory(roots)).filter(({ pid }) => pid !== subreaper);
+      let usedBytes = sum(processes.map(({ bytes }) => bytes));
+      let isExceeded = processes.some(({ bytes }) => bytes > program.limitBytes);
+      let shares = new Map<number, number>();
+      if (!isExceeded && usedBytes > program.limitBytes) {
+        shares = await readProportionalMemory(processes);
+        usedBytes = sum([...shares.values()]);
+        // Shares shift while processes fork and exit, so only what two samples in a row show counts.
+        isExceeded =
+          sum([...shares].map(([pid, bytes]) => Math.min(bytes, previous.get(pid) ?? 0))) >
+          program.limitBytes;
+      }
+      previous = shares;
+      if (!this.#programs.has(program)) return;
+      if (isExceeded) program.onExceeded();
+      else
+        cancel = schedule(usedBytes, usedBytes > program.limitBytes ? 0 : clock.monotonicMs() - startedAtMs);
+    };
+    this.#programs.add(program);
+    let cancel = schedule(0, 0);
+    return () => {
+      this.#programs.delete(program);
+      cancel();
+    };
+  }
+
+  async #scanIfDue(): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#scannedAtMs < SCAN_INTERVAL_MS) return;
+    this.#scannedAtMs = nowMs;
+    this.#scanned = await findMembers([...this.#programs]);
+  }
+}
