@@ -37,15 +37,29 @@ void furnish(const struct order *order, int folder) {
   close(to);
 }
 
-/* Whether a few files were all that was in it. Closes the descriptor. */
-int empty_folder(int folder) {
-  DIR *entries = fdopendir(folder);
-  if (entries == NULL) return 0;
-  int left = FEW;
-  for (struct dirent *entry; left > 0 && (entry = readdir(entries)) != NULL;) {
-    if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
-    left = unlinkat(folder, entry->d_name, 0) < 0 ? 0 : left - 1;
+/* Removes fewer than `*left` entries. It follows no link and enters only directories of `owner`. Closes the descriptor. */
+static int remove_entries(int folder, uid_t owner, int *left) {
+  struct stat found;
+  DIR *entries = fstat(folder, &found) == 0 && found.st_uid == owner ? fdopendir(folder) : NULL;
+  if (entries == NULL) {
+    close(folder);
+    return 0;
+  }
+  for (struct dirent *entry; *left > 0 && (entry = readdir(entries)) != NULL;) {
+    const char *name = entry->d_name;
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) continue;
+    --*left;
+    if (unlinkat(folder, name, entry->d_type == DT_DIR ? AT_REMOVEDIR : 0) == 0) continue;
+    int child = errno == EBUSY ? -1 : openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (child < 0 || !remove_entries(child, owner, left) || unlinkat(folder, name, AT_REMOVEDIR) < 0) *left = 0;
   }
   closedir(entries);
-  return left > 0;
+  return *left > 0;
+}
+
+/* Whether a few files and directories were all that was in it. Closes the descriptor. */
+int empty_folder(int folder) {
+  struct stat found;
+  int left = FEW;
+  return fstat(folder, &found) == 0 && remove_entries(folder, found.st_uid, &left);
 }

@@ -17,8 +17,10 @@ export interface ProgramOrder {
   /** The first is the absolute path of the program. */
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Where it works. */
+  /** The run directory. */
   readonly directory: string;
+  /** The working directory. @default the run directory */
+  readonly cwd?: string;
   /** What is copied there, to be the program's own with the directory; null: both are already. */
   readonly file: { readonly source: string; readonly name: string } | null;
   /** Whether the directory goes when nothing of the program is alive. */
@@ -142,6 +144,7 @@ export function startFrames(id: number, order: ProgramOrder): Buffer {
     ...Object.entries(order.environment).map(([name, value]) => item('e', `${name}=${value}`)),
     ...(order.view === null ? [] : viewItems(order.view)),
     item('d', order.directory),
+    ...(order.cwd === undefined ? [] : [item('D', order.cwd)]),
     ...(file === null ? [] : [item('t', file.source), item('n', file.name)]),
     ...(order.countsFile === null ? [] : [item('m', order.countsFile)]),
     ...(order.isRemoved ? [item('r', '')] : []),

@@ -116,7 +116,7 @@ static int start_program(void *argument) {
   become(order->user, order->user != NULL || has_word(order->view, "--cap-drop") || has_word(order->view, "--unshare-user"));
   MUST(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
-  MUST(chdir(order->directory));
+  MUST(chdir(order->cwd != NULL ? order->cwd : order->directory));
   if (order->filter.len > 0) MUST(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &order->filter, 0, 0));
   tell((struct note){.kind = 'h'});
   step = KILLED;

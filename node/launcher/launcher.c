@@ -273,6 +273,7 @@ static int read_order(struct order *order, char *frame, char *end) {
       .stage = -1,
       .network = -1,
       .directory = item_of('d', frame, end),
+      .cwd = item_of('D', frame, end),
       .file = item_of('t', frame, end),
       .name = item_of('n', frame, end),
       .counts = item_of('m', frame, end),

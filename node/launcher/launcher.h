@@ -51,6 +51,7 @@ struct order {
   int stage;   /* a namespace of mounts in which these are built; -1: none */
   int network; /* a namespace that is there already; -1: none */
   char *directory;
+  char *cwd;         /* its working directory, if that is not `directory` itself */
   char *file, *name; /* its file, and what that is called in the directory, where it isn't yet */
   char *counts;      /* a file that is made, and that it can write to by its descriptor REQUEST alone */
   char *is_removed;  /* the directory, at the end */

@@ -1,5 +1,6 @@
 /** How a function is started and how large its input is, when the request doesn't say. Pure. */
 import { extname } from 'node:path';
+import { shebangOf } from '../runtimes/shebang.ts';
 
 /** By file extension, in lower case. */
 const INTERPRETERS: Readonly<Record<string, string>> = {
@@ -19,22 +20,10 @@ const INTERPRETERS: Readonly<Record<string, string>> = {
 /** Nodes tell which of these they lack. */
 export const USUAL_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
 
-const SHEBANG_BYTES = 256;
-
 /** The function name that an upload gets when it gives none: the file name without its extension. */
 export function functionNameOf(fileName: string): string {
   const extension = /\.tar\.gz$/i.exec(fileName)?.[0] ?? extname(fileName);
   return extension === fileName || extension === '' ? fileName : fileName.slice(0, -extension.length);
-}
-
-/**
- * The command in a `#!` line, or null. `env` is left out: a command is looked up in PATH anyway.
- * @param head the first bytes of the file
- */
-function shebangOf(head: Uint8Array): string | null {
-  const line = Buffer.from(head.subarray(0, SHEBANG_BYTES)).toString('latin1').split('\n', 1)[0] ?? '';
-  const match = /^#!\s*(?:\S*\/env\s+(?:-S\s+)?)?([\x21-\x7e][\x20-\x7e]*?)\s*$/.exec(line);
-  return match?.[1] ?? null;
 }
 
 function interpreterOf(fileName: string): string | null {
@@ -47,14 +36,14 @@ const ELF = [0x7f, 0x45, 0x4c, 0x46];
 const PLAIN_PATH = /^[\w.+/-]+$/;
 
 /**
- * By its extension, by its `#!` line, or by itself when it is a compiled program. Null: nothing says.
+ * By itself when it is a compiled program, else by its `#!` line, else by its extension. Null: nothing says.
  * @param path of the file that is started, in its working directory
  * @param head the first bytes of it
  */
 export function commandFor(path: string, head: Uint8Array): string | null {
   const isProgram = ELF.every((byte, at) => head[at] === byte);
-  if (extname(path).toLowerCase() === '.jar' && shebangOf(head) === null) return 'java -jar';
-  return interpreterOf(path) ?? shebangOf(head) ?? (isProgram && PLAIN_PATH.test(path) ? `./${path}` : null);
+  if (isProgram) return PLAIN_PATH.test(path) ? `./${path}` : null;
+  return shebangOf(head) ?? (extname(path).toLowerCase() === '.jar' ? 'java -jar' : interpreterOf(path));
 }
 
 const SHELLS: ReadonlySet<string> = new Set(['sh', 'bash', 'dash', 'ksh', 'zsh']);
@@ -69,10 +58,12 @@ export function flawOf(fileName: string, head: Uint8Array, command: string | nul
   const isScript = interpreterOf(fileName) !== null || /^..\0?#\0?!/s.test(text);
   if (/^(\xff\xfe|\xfe\xff)/.test(text) && isScript)
     return `the file is text in UTF-16, which no interpreter reads: ${save}`;
-  if (text.startsWith('\xef\xbb\xbf#!') && command === null)
-    return `a byte order mark comes before its #! line, so that it is none: ${save}`;
   const program = command?.split(' ', 1)[0]?.split('/').at(-1) ?? '';
   const isRead = SHELLS.has(program) && !TOLD.test(command ?? '') && !text.includes('\0');
+  if (text.startsWith('\xef\xbb\xbf#!') && (command === null || isRead))
+    return `a byte order mark comes before its #! line, so that it is none: ${save}`;
+  if (isRead && text.startsWith('\xef\xbb\xbf'))
+    return `${program} would read the byte order mark as part of the first command: ${save}`;
   if (isRead && /^[^\n]*\r\n/.test(text))
     return `its lines end as on Windows (CR LF), and ${program} takes the CR for a part of each command: ${save}`;
   return null;

@@ -6,9 +6,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
 import { orNull } from '../or-null.ts';
 import { USUAL_PATH } from '../search-path.ts';
 import { startProcess } from '../start-process.ts';
+import { Turns } from '../turns.ts';
 
 export interface DiskUsage {
   /** In blocks that are taken: a sparse file counts for what is in it, one with several names once. */
@@ -39,6 +41,8 @@ const BLOCK_BYTES = 512;
 const TRIAL_MS = 60_000;
 /** Who is stopped waits for no more than this. */
 const OWNERS_LIMIT_MS = 120_000;
+/** `spawn` blocks until the child has executed, which is slow on a busy machine: one per turn of the event loop. */
+const spawning = new Turns();
 
 /** Whether there is a `find` that can count; busybox has one that can't. */
 export async function canMeasure(): Promise<boolean> {
@@ -208,6 +212,7 @@ async function find(
   limitMs: number,
   priority: number = constants.priority.PRIORITY_HIGHEST,
 ): Promise<Ending> {
+  await spawning.take(() => setImmediate());
   const started = await startProcess(() =>
     spawn('find', args, {
       cwd,

@@ -30,6 +30,8 @@ export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
   readonly directory: string;
   /** What the node itself put there. */
   readonly startBytes: number;
+  /** Whether it is a pre-warmed process that has no run yet. */
+  readonly isIdle?: (() => boolean) | undefined;
   /** Ends the run; called once, with the reason. */
   readonly end: (why: string) => void;
 }
@@ -53,6 +55,8 @@ interface Reading {
 const LOOK_MS = 250;
 /** What a run keeps is counted at least so often, in case that others freed what it took. */
 const COUNT_MS = 10_000;
+/** The same for idle processes. They are stopped, but could have left a child that writes. */
+const IDLE_COUNT_MS = 300_000;
 /** Counting costs more than it is worth for less than this. */
 const LEAST_STEP = { bytes: 16 * 1024 ** 2, files: 4_096 };
 /** A run that keeps no more than this beyond what it kept while there was room isn't what fills the disk. */
@@ -79,6 +83,8 @@ interface Entry {
   calm: RunUsage;
   /** Since when (monotonic) it is being counted; null: it isn't. */
   countedSinceMs: number | null;
+  /** When (monotonic) it was last counted, or first watched. */
+  countedAtMs: number;
   /** Counts that were cut, one after the other, up to the last. */
   cuts: number;
   /** Whether the last count could not even be begun. */
@@ -133,6 +139,7 @@ export class DiskWatch {
       usage,
       calm: usage,
       countedSinceMs: null,
+      countedAtMs: this.#deps.clock.monotonicMs(),
       cuts: 0,
       isUnknown: false,
       endedAtMs: null,
@@ -178,7 +185,10 @@ export class DiskWatch {
         this.#low === null || now.atMs - this.#low.since.atMs > FALLING_MS ? now : this.#low.since;
       this.#low = { since, now };
     } else this.#low = null;
-    if (this.#low !== null || this.#isDue(now)) void this.#count(root, now);
+    const before = this.#counted;
+    const isUrgent = this.#low !== null || (before !== null && this.#hasFilled(before, now));
+    if (isUrgent || before === null || now.atMs - before.atMs >= COUNT_MS)
+      void this.#count(root, now, isUrgent);
     // By what is known: a count may take its time, and the disk doesn't wait for it.
     this.#relieve();
   }
@@ -190,12 +200,15 @@ export class DiskWatch {
     );
   }
 
-  /** All runs but those that are still being counted. */
-  async #count(root: string, now: Reading): Promise<void> {
+  /** All runs but those that are still being counted, and idle ones that are not due. */
+  async #count(root: string, now: Reading, isUrgent: boolean): Promise<void> {
     this.#counted = now;
     const entries = new Map(
       [...this.#entries]
         .filter(({ endedAtMs, countedSinceMs }) => endedAtMs === null && countedSinceMs === null)
+        .filter(
+          ({ run, countedAtMs }) => isUrgent || !run.isIdle?.() || now.atMs - countedAtMs >= IDLE_COUNT_MS,
+        )
         .map((entry) => [entry.name, entry]),
     );
     if (entries.size === 0) return;
@@ -221,15 +234,14 @@ export class DiskWatch {
     entry.isUnknown = usage === null;
     if (usage === null) return;
     entry.usage = usage;
+    entry.countedAtMs = this.#deps.clock.monotonicMs();
     entry.cuts = usage.isWhole ? 0 : entry.cuts + 1;
     if (this.#low === null) entry.calm = usage;
     const why = entry.endedAtMs === null ? this.#excess(entry) : null;
     if (why !== null) this.#end(entry, why);
   }
 
-  #isDue(now: Reading): boolean {
-    const before = this.#counted;
-    if (before === null || now.atMs - before.atMs >= COUNT_MS) return true;
+  #hasFilled(before: Reading, now: Reading): boolean {
     // The more a run keeps already, the less must go until it is counted again.
     const usages = [...this.#entries].map(({ usage, run: { allowance } }) => ({
       bytes: usage.bytes - (allowance?.bytes ?? 0),

@@ -25,6 +25,8 @@ const NO_SPACE: readonly number[] = [constants.errno.ENOSPC, constants.errno.EDQ
 
 export interface NativeProcess extends LaunchedProcess {
   readonly program: NativeProgram;
+  /** The warm pool clears this when it gives the process a run. */
+  readonly standby?: { isIdle: boolean };
 }
 
 export function nativeDriver(launcher: NativeLauncher, dependencies: Omit<CareDependencies, 'kill'>): Driver {
@@ -73,10 +75,23 @@ async function startNatively(
     program.terminate();
     return true;
   };
-  const ended = attend(program, { ...prepared, pid, group }, state, dependencies);
+  const standby = { isIdle: prepared.isWarm };
+  const isIdle = (): boolean => standby.isIdle;
+  const ended = attend(program, { ...prepared, pid, group, isIdle }, state, dependencies);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
-  return succeed({ program, pid, cpus, preparedAtMs, startedAtMs, isolation, output, terminate, ended });
+  return succeed({
+    program,
+    standby,
+    pid,
+    cpus,
+    preparedAtMs,
+    startedAtMs,
+    isolation,
+    output,
+    terminate,
+    ended,
+  });
 }
 
 /** Its number, once it is where it belongs and has begun, or could not be executed, which is an end like others. */

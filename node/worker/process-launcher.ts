@@ -13,6 +13,7 @@ import { type CommandFailure, resolveProgram } from './command.ts';
 import type { DiskWatch } from './disk-watch.ts';
 import type { Driver } from './exec/driver.ts';
 import { execute } from './exec/execute.ts';
+import { readAccounts } from './isolation/accounts.ts';
 import { openIsolation } from './isolation/open-isolation.ts';
 import { recoverClaims } from './isolation/run-users.ts';
 import { type IsolationOptions, type LentUser, PLAIN } from './isolation/types.ts';
@@ -32,6 +33,7 @@ import { killAttempt } from './reaper.ts';
 import { spawnDriver } from './running-program.ts';
 import { clearSecrets } from './secret-files.ts';
 import { findLatchShell } from './start-latch.ts';
+import { loadsCode } from './warm/shims.ts';
 import { WarmPool } from './warm/warm-pool.ts';
 import { findLeftovers, tagOf, workDirectoryOf } from './work-directory.ts';
 import type { FunctionServices, WorkspaceServices } from './workspace/step.ts';
@@ -158,6 +160,7 @@ export class ProcessLauncher implements Launcher {
       ...{ isolator, driver, searchPath, clock, logger },
       capabilities: driver.capabilities,
       lang: this.#options.lang ?? 'C.UTF-8',
+      accounts: await readAccounts(),
       diskLimitBytes: isolation.limits.fileBytes,
       leftovers: this.#leftovers,
       unpacking: new Turns(),
@@ -237,7 +240,8 @@ export class ProcessLauncher implements Launcher {
     const user = await this.#lendUser(runId, 1);
     if (!user.ok) return null;
     const own = { runId, attempt: 1, user: user.value, inputSize: 0, parameters: null, enter: null };
-    const launched = await this.#launch({ ...order, ...own }, end, true);
+    const { traceparent: _, ...untraced } = order;
+    const launched = await this.#launch({ ...untraced, ...own }, end, true);
     const process = launched.ok && 'program' in launched.value ? launched.value : null;
     const isGone = process === null ? Promise.resolve(false) : process.ended.then((ended) => ended?.isGone);
     void isGone.then((gone) => user.value.release(gone));
@@ -283,6 +287,8 @@ export class ProcessLauncher implements Launcher {
 function mayBeWarm(order: LaunchOrder): boolean {
   const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
   if (warm === 0 || instrument != null || usesBundle(order)) return false;
+  const nodeOptions = order.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';
+  if (loadsCode(`${order.command} ${nodeOptions}`)) return false;
   const hasFiles = [secrets, inputs, outputs].some((list) => list.length > 0);
   return !hasFiles && args === undefined && network === undefined && graceMs === 0;
 }

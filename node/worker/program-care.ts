@@ -10,6 +10,8 @@ export interface CaredProgram extends ProcessSpec {
   readonly pid: number;
   /** Its control group; null without one. */
   readonly group: RunCgroup | null;
+  /** Whether it is pre-warmed and has no run yet. */
+  readonly isIdle?: () => boolean;
 }
 
 export interface CareDependencies {
@@ -62,6 +64,7 @@ export class ProgramCare {
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
       allowance,
+      isIdle: program.isIdle,
       end: (why) => {
         this.#overDisk = why;
         full.abort();

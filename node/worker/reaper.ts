@@ -231,7 +231,7 @@ function isMarked(
   if (!environment.includes(`FSCHED_ATTEMPT=${marks.attempt}\0`)) return false;
   // Another daemon on this machine may carry out the same attempt for the master of another term.
   const name = marks.directory.slice(marks.directory.lastIndexOf('/'));
-  const home = /(?:^|\0)TMPDIR=([^\0]*)\0/.exec(environment.toString('latin1'))?.[1];
+  const home = /(?:^|\0)HOME=([^\0]*?)(?:\/work|\/tmp)?\0/.exec(environment.toString('latin1'))?.[1];
   return (
     home === undefined || !home.endsWith(name) || home === Buffer.from(marks.directory).toString('latin1')
   );

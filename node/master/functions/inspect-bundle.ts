@@ -8,6 +8,7 @@ import { MAX_VARIABLES_BYTES, type Task, VARIABLE_RULE, Variables } from '../../
 import type { BundleFiles } from '../../bundle/types.ts';
 import { detectDependencies } from '../../environments/detect.ts';
 import { definesOnlyHandler, detectHandler } from '../../runtimes/detect.ts';
+import { usualNameOf } from '../../runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { commandFor, flawOf, functionNameOf } from '../submission.ts';
 import { readConfig } from './read-config.ts';
@@ -61,7 +62,9 @@ export async function inspectBundle(
     return fail(
       `${misplaced} is not at the top of the bundle and would be ignored: deploy that directory itself, or pack its contents without the enclosing folder`,
     );
-  const runtime = runtimeOf(command);
+  // Dependencies are built for the node's own runtime, which therefore replaces the one in a `#!` line.
+  const managed = config.command ?? withUsualName(command);
+  const runtime = runtimeOf(managed);
   const declared = runtime === null ? succeed(null) : await detectDependencies(files, { runtime, entry });
   if (!declared.ok) return declared;
   const { memory_bytes: memoryBytes, cpus, max_running: maxRunning } = config;
@@ -71,7 +74,7 @@ export async function inspectBundle(
     declared: runtime && declared.value && { runtime, ...declared.value },
     fields: {
       name: config.name ?? functionNameOf(fileName),
-      command,
+      command: declared.value === null ? command : managed,
       entry,
       settings: toSettings(config),
       ...(environment.length > 0 && { environment }),
@@ -97,7 +100,7 @@ async function findStart(files: BundleFiles, config: FunctionConfig): Promise<Ou
   if (code !== 'NONE' || config.handler !== undefined) return fail(message);
   // A Python or Node module whose handler has an unusual name would exit with 0 and do nothing if started as a script.
   const program = await findProgram(files, config);
-  if (program.ok && runtimeOf(program.value.command) === null) return program;
+  if (program.ok && runtimeOf(withUsualName(program.value.command)) === null) return program;
   return fail(`${message}; to run a plain program instead, name its file with --entry`);
 }
 
@@ -124,6 +127,8 @@ async function findProgram(files: BundleFiles, config: FunctionConfig): Promise<
     );
   return succeed({ handler: null, entry, command });
 }
+
+const withUsualName = (command: string): string => command.replace(/^\S+/, usualNameOf);
 
 function runtimeOf(command: string): Runtime | null {
   const [program] = command.trim().split(/\s/, 1);

@@ -125,11 +125,14 @@ export class Isolator implements AsyncDisposable {
     directory: string,
     words: readonly [string, ...string[]],
     access: RunAccess = {},
-  ): Promise<Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>> {
+  ): Promise<
+    Pick<ProgramOrder, 'words' | 'directory' | 'cwd' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>
+  > {
     const { sandbox } = this.#parts;
     return {
       words,
-      directory: access.cwd ?? directory,
+      directory,
+      cwd: access.cwd ?? directory,
       cpus,
       user: this.ownerOf(lent),
       limits: await this.#limits(lent, access),

@@ -1,12 +1,12 @@
 /**
  * The sandbox: bubblewrap shows a program the system read-only, its own directory, and nothing else of the machine: own
- * processes, no network, no way to namespaces of its own. Whatever it may write is its directory, also by the names
+ * processes, no network, no way to namespaces of its own. Whatever it may write is in its directory, including
  * /tmp, /var/tmp and /dev/shm, so that it counts as what it keeps on disk: a file system in memory would count as
  * nothing where no control group holds the memory. Where the daemon is root it builds the sandbox with its rights, so that
  * directories closed to the run's user can be shown, and the user changes inside; else in a user namespace.
  */
 
-import { accessSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { accessSync, globSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { View } from '../../launcher/frames.ts';
@@ -36,8 +36,6 @@ export interface SandboxOptions {
   readonly root: string;
 }
 
-/** Where programs write by habit. */
-const SCRATCH = ['/tmp', '/var/tmp', '/dev/shm'];
 const ROOT_DIRECTORIES = ['/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
 /** What programs read of /etc to start, to know names, time and certificates; no secrets are among them. */
 const SETTINGS = [
@@ -59,6 +57,12 @@ const SETTINGS = [
   'ssl',
   'timezone',
 ].map((name) => `/etc/${name}`);
+/** What interpreters and their libraries read of /etc. The pools of PHP-FPM are left out: they often hold credentials. */
+const RUNTIME_SETTINGS = [
+  ...['R', 'java', 'java-*', 'perl', 'python3*', 'matplotlibrc'],
+  ...['php/*/{cli,mods-available}', 'php.{ini,d}', 'php*/{php.ini,conf.d}'],
+  ...['fonts', 'os-release', 'papersize'],
+];
 
 /** Where programs find their secrets. */
 export const SHOWN_SECRETS = '/run/secrets';
@@ -76,6 +80,7 @@ export class Sandbox {
   readonly #root: string;
   readonly #options: SandboxOptions;
   readonly #sharedViews = new Map<string, readonly string[]>();
+  #settingsVersion = '';
   readonly #filter: FilterFile | null;
   readonly #shown: readonly string[];
   /** Directories in which programs are looked for: what lies in them is meant to be run. */
@@ -116,7 +121,7 @@ export class Sandbox {
     );
     const own = [directory, ...mounts.map(([, target]) => target)];
     const { options, shown } = this.#showProgram(program, own, extra);
-    const scratch = this.#scratch(directory, access.scratch, shown);
+    const scratch = this.#scratch(directory, access.scratch ?? {}, shown);
     return {
       shared: this.#shared(
         [...extra.flatMap(showReadOnly), ...options, ...mounts.flatMap(([, target]) => ['--dir', target])],
@@ -125,6 +130,7 @@ export class Sandbox {
       own: [
         ...(secrets === undefined ? [] : ['--ro-bind', secrets, SHOWN_SECRETS]),
         ...mounts.flatMap((mount) => ['--ro-bind', ...mount]),
+        ...Object.entries(access.replaced ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
         ...scratch.options,
         // So that nobody sees the names of other programs' directories.
         ...['--tmpfs', this.#root, '--dir', directory, '--remount-ro', this.#root],
@@ -134,20 +140,15 @@ export class Sandbox {
     };
   }
 
-  /** Mounts /tmp and its aliases, which may cover other paths that the program must see. */
+  /** Mounts /tmp and the like, which may cover other paths that the program must see. */
   #scratch(
     directory: string,
-    scratch: string | undefined,
+    directories: Readonly<Record<string, string>>,
     shown: readonly string[],
   ): { readonly options: string[]; readonly mountParents: string[] } {
-    if (scratch === undefined) {
-      // Not where something is shown: to make its name there would be to make it in the directory.
-      const free = SCRATCH.filter((place) => ![directory, ...shown].some((path) => isInside(path, place)));
-      return { options: free.flatMap((place) => ['--bind', directory, place]), mountParents: [] };
-    }
     const options: string[] = [];
     const mountParents: string[] = [];
-    for (const place of SCRATCH) {
+    for (const [place, scratch] of Object.entries(directories)) {
       const covered = shown.filter((path) => isInside(path, place));
       options.push('--bind', scratch, place, ...covered.flatMap(showReadOnly));
       const parents = [directory, ...covered]
@@ -175,6 +176,9 @@ export class Sandbox {
 
   /** All that is mounted for one program later finds its place here, because what holds these names is memory, and closed. */
   #shared(options: readonly string[], network: boolean): readonly string[] {
+    const version = readSettingsVersion();
+    if (version !== this.#settingsVersion) this.#sharedViews.clear();
+    this.#settingsVersion = version;
     const key = JSON.stringify([network, options]);
     const known = this.#sharedViews.get(key);
     if (known !== undefined) return known;
@@ -249,17 +253,27 @@ function system(network: boolean): string[] {
   return [
     ...['--ro-bind', '/usr', '/usr'],
     ...ROOT_DIRECTORIES.flatMap(showRootDirectory),
-    ...[...SETTINGS, ...findJavaSettings(), ...(network ? ['/etc/resolv.conf'] : [])].flatMap(showReadOnly),
+    ...[...SETTINGS, ...findRuntimeSettings(), ...(network ? ['/etc/resolv.conf'] : [])].flatMap(
+      showReadOnly,
+    ),
     ...['/nix/store', '/gnu/store'].filter(exists).flatMap(showReadOnly),
     ...['--proc', '/proc', '--dev', '/dev', '--dir', '/run', '--dir', '/var'],
     ...['/tmp', '/var/tmp'].flatMap((place) => ['--perms', '1777', '--dir', place]),
   ];
 }
 
-/** Debian keeps what java reads at its start in /etc/java-17-openjdk and the like. */
-function findJavaSettings(): string[] {
-  const names = orNull(() => readdirSync('/etc')) ?? [];
-  return names.filter((name) => /^java(-|$)/.test(name)).map((name) => `/etc/${name}`);
+function findRuntimeSettings(): string[] {
+  const names = orNull(() => globSync(RUNTIME_SETTINGS, { cwd: '/etc' })) ?? [];
+  // A bind mount would bypass the permissions of the directories above it.
+  return names
+    .map((name) => `/etc/${name}`)
+    .filter((path) => reach(path, ANYBODY) !== null)
+    .sort();
+}
+
+/** Changes when an interpreter is installed, so that the node needs no restart. */
+function readSettingsVersion(): string {
+  return ['/etc', '/etc/alternatives'].map((path) => orNull(() => lstatSync(path).mtimeMs)).join();
 }
 
 /** Most are links into /usr by now. */

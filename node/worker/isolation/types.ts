@@ -56,8 +56,10 @@ export interface RunAccess {
   secrets?: string;
   /** Its working directory, inside the run directory. @default the run directory */
   cwd?: string;
-  /** What it sees as /tmp, inside the run directory. @default the run directory */
-  scratch?: string;
+  /** Directories inside the run directory, by where it sees them, such as /tmp. */
+  scratch?: Readonly<Record<string, string>>;
+  /** Files that it sees in place of the node's, by path. */
+  replaced?: Readonly<Record<string, string>>;
   /** Unpacked bundles, mounted read-only at MOUNT_POINTS. */
   bundles?: Partial<Record<BundleKind, string>>;
   /** Paths of the node that it can read. Never chosen by a tenant. */

@@ -76,6 +76,7 @@ export class WarmPool {
     if (standing === undefined) return null;
     const { process, end } = standing;
     this.#serving.add(end);
+    if (process.standby !== undefined) process.standby.isIdle = false;
     const { clock, variablesOf } = this.#deps;
     const preparedAtMs = clock.nowMs();
     kill.addEventListener('abort', () => end.abort(), { once: true });

@@ -1,8 +1,6 @@
 /**
- * Mounts the code and the dependencies of a deployed function, and lays out its run directory:
- *
- *     work/   the working directory, with links to the code, so that relative reads and writes both work
- *     tmp/    /tmp, TMPDIR and HOME
+ * Mounts the code and the dependencies of a deployed function. The working directory gets links to the code, so that
+ * relative reads and writes both work.
  */
 import { cp, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -26,7 +24,7 @@ import {
 const LINKS_AT_A_TIME = 4;
 
 export const bundlesStep: StepFactory = (run, services) => {
-  const { order, directory, cwd, owner, kill } = run;
+  const { order, directory, owner, kill } = run;
   if (!usesBundle(order)) return null;
   const { sandboxed } = services.isolator;
   const leases: BundleLease[] = [];
@@ -79,8 +77,6 @@ export const bundlesStep: StepFactory = (run, services) => {
         if (!mounted.ok) return mounted;
         plan.environmentDirectory = visiblePath('environment');
       }
-      plan.access.scratch = join(directory, 'tmp');
-      await Promise.all([makeDirectory(cwd, owner), makeDirectory(plan.access.scratch, owner)]);
       if (order.build === undefined) await linkCode(code.value, run, plan);
       return PREPARED;
     },

@@ -1,5 +1,5 @@
 /** Creates directories and links in a run directory before the run can reach it. They belong to the run's user. */
-import { lchown, lstat, mkdir, symlink } from 'node:fs/promises';
+import { lchown, lstat, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { invalidRun } from '../launcher.ts';
 import { giveTo, type Owner } from '../work-directory.ts';
@@ -19,6 +19,11 @@ export function exempt(plan: Plan, files: number, bytes = 0): void {
 
 export async function makeDirectory(path: string, owner: Owner): Promise<void> {
   await mkdir(path, { mode: 0o700 });
+  await giveTo(owner, path);
+}
+
+export async function makeFile(path: string, text: string, owner: Owner): Promise<void> {
+  await writeFile(path, text, { mode: 0o400, flag: 'wx' });
   await giveTo(owner, path);
 }
 

@@ -9,7 +9,9 @@ import type { Argv } from '../exec/driver.ts';
 import { isInside } from '../isolation/installation.ts';
 import { MOUNT_POINTS } from '../isolation/types.ts';
 import { invalidRun, type LaunchFailure, notStarted } from '../launcher.ts';
-import { warmWords } from '../warm/shims.ts';
+import { type WarmStart, warmWords } from '../warm/shims.ts';
+import { makeFile } from './directories.ts';
+import { findSubstitute } from './interpreter.ts';
 import { expose, findRuntime } from './runtime.ts';
 import {
   type Plan,
@@ -47,9 +49,12 @@ export const programStep: StepFactory = (run, services) => {
       const file = join(plan.codeDirectory, order.entry ?? order.fileName);
       const command: Argv = [...head.value, ...options];
       const args = order.args ?? [file, String(order.inputSize)];
-      const program: Argv | null = run.isWarm ? warmWords(command, file) : [...command, ...args];
-      if (program === null) return notStarted('this command cannot be pre-warmed');
-      plan.program = program;
+      const start: WarmStart | null = run.isWarm
+        ? warmWords(command, file, run.directory)
+        : { words: [...command, ...args] };
+      if (start === null) return notStarted('this command cannot be pre-warmed');
+      if (start.shim !== undefined) await makeFile(start.shim.path, start.shim.text, run.owner);
+      plan.program = start.words;
       return PREPARED;
     },
   };
@@ -92,7 +97,9 @@ async function findHead(
   const found = await (name.includes('/')
     ? findByPath(name, plan, run, services)
     : services.findProgram(name));
-  return found.ok ? succeed([found.value]) : found;
+  if (found.ok) return succeed([found.value]);
+  const substitute = await findSubstitute(name, plan, run, services);
+  return substitute === null ? found : succeed([substitute]);
 }
 
 async function findByPath(

@@ -8,6 +8,7 @@ import type { InstalledRuntimes } from '../../runtimes/types.ts';
 import type { Turns } from '../../turns.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
+import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { Collected, LaunchFailure, LaunchOrder } from '../launcher.ts';
@@ -35,6 +36,7 @@ export interface WorkspaceServices {
   readonly capabilities: ReadonlySet<Capability>;
   readonly searchPath: string;
   readonly lang: string;
+  readonly accounts: AccountFiles;
   readonly diskLimitBytes: number | null;
   /** Looks a name up in the search path. */
   readonly findProgram: (name: string) => Promise<Outcome<string, CommandFailure>>;
@@ -58,7 +60,7 @@ export interface RunRequest {
 export interface RunContext extends RunRequest {
   /** The run directory. Only the daemon can enter it until all steps are prepared. */
   readonly directory: string;
-  /** The working directory: the run directory itself, or a child of it if the run uses a bundle. */
+  /** The working directory, a child of the run directory. */
   readonly cwd: string;
   readonly owner: Owner;
 }

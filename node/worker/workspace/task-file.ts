@@ -1,12 +1,12 @@
 /** Gives a run of an uploaded task its own writable copy of the task's file or archive. */
 import { statSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { unpack } from '../archive.ts';
 import { invalidRun } from '../launcher.ts';
 import { placeTaskFile } from '../work-directory.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
 
-export const taskFileStep: StepFactory = ({ order, directory, owner }, services) => {
+export const taskFileStep: StepFactory = ({ order, directory, cwd, owner }, services) => {
   const { entry, filePath: path, fileName, inputs = [], outputs = [] } = order;
   if (path === null) return null;
   return {
@@ -22,13 +22,15 @@ export const taskFileStep: StepFactory = ({ order, directory, owner }, services)
       if (entry === undefined) {
         // The inode is cached, so a synchronous call is faster than the thread pool.
         plan.bytes += statSync(path).size;
-        if (services.capabilities.has('copy-file')) plan.file = { source: path, name: fileName };
-        else await placeTaskFile(path, join(directory, fileName), owner);
+        const target = join(cwd, fileName);
+        if (services.capabilities.has('copy-file'))
+          plan.file = { source: path, name: relative(directory, target) };
+        else await placeTaskFile(path, target, owner);
         return PREPARED;
       }
       const check = (): void => checkSpace(services);
       const unpacked = await services.unpacking.take(() =>
-        unpack({ path, fileName, entry, directory, owner, check }),
+        unpack({ path, fileName, entry, directory: cwd, owner, check }),
       );
       if (!unpacked.ok) return invalidRun(unpacked.error);
       plan.bytes += unpacked.value.bytes;

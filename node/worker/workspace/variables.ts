@@ -1,10 +1,14 @@
 /** The environment variables of a run. It has these and no others. */
 import { delimiter } from 'node:path';
+import { loginName } from '../isolation/accounts.ts';
 import { type LaunchOrder, notStarted } from '../launcher.ts';
+import { homeOf, temporaryDirectoryOf } from './layout.ts';
 import { PREPARED, type StepFactory, type Variables } from './step.ts';
 
 /** Linux takes no environment variable above 128 KiB (MAX_ARG_STRLEN, execve(2)). */
 const MAX_PARAMETERS_VARIABLE_BYTES = 100 * 1024;
+/** A Unix socket path has at most 107 bytes, and Python's multiprocessing appends 32 to TMPDIR. */
+const MAX_TMPDIR_BYTES = 75;
 
 /** Variables that are lists, with their separators. A task adds to the runtime's value and does not replace it. */
 const LISTS = new Map([
@@ -16,11 +20,15 @@ const LISTS = new Map([
 ]);
 
 export const variablesStep: StepFactory = (
-  { order, directory },
-  { searchPath, lang, capabilities, findProgram },
+  run,
+  { searchPath, lang, capabilities, findProgram, isolator },
 ) => ({
   async prepare(plan) {
-    const home = plan.access.scratch ?? directory;
+    const { order } = run;
+    const user = loginName(order.user.user);
+    // The full path is on the same mount as the working directory, so files can be renamed from one to the other.
+    const temporary = temporaryDirectoryOf(run);
+    const isTooLong = isolator.sandboxed && Buffer.byteLength(temporary) > MAX_TMPDIR_BYTES;
     const declared = order.build === undefined ? (order.environment ?? []) : [];
     const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
     const untrusted = merge(plan.runtimeVariables, {
@@ -29,7 +37,8 @@ export const variablesStep: StepFactory = (
     });
     const isDirect = capabilities.has('direct-exec');
     plan.environment = {
-      ...{ PATH: searchPath, HOME: home, TMPDIR: home, LANG: lang },
+      ...{ PATH: searchPath, HOME: homeOf(run), TMPDIR: isTooLong ? '/tmp' : temporary, LANG: lang },
+      ...{ USER: user, LOGNAME: user },
       ...(isDirect && untrusted),
       ...plan.environment,
       ...variablesOf(order),

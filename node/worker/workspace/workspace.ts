@@ -5,13 +5,14 @@
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProcessSpec } from '../exec/driver.ts';
-import { type Collected, KILLED, type LaunchFailure, usesBundle } from '../launcher.ts';
+import { type Collected, KILLED, type LaunchFailure } from '../launcher.ts';
 import { placeSecrets, removeSecrets } from '../secret-files.ts';
 import { giveTo, makeWorkDirectory } from '../work-directory.ts';
 import { buildStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
 import { handlerStep } from './handler.ts';
 import { inputsStep } from './inputs.ts';
+import { layoutStep } from './layout.ts';
 import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
@@ -56,6 +57,7 @@ const secretsStep: StepFactory = ({ order, directory, owner }, { isolator }) => 
 
 const STEPS: readonly StepFactory[] = [
   networkStep,
+  layoutStep,
   // One of these two provides the code.
   taskFileStep,
   bundlesStep,
@@ -85,7 +87,7 @@ export class Workspace {
     const { order } = request;
     const { isolator } = services;
     const directory = await makeWorkDirectory(isolator.root, order.runId, order.attempt);
-    const cwd = usesBundle(order) ? join(directory, 'work') : directory;
+    const cwd = join(directory, 'work');
     return new Workspace({ ...request, directory, cwd, owner: isolator.ownerOf(order.user) }, services);
   }
 
@@ -102,7 +104,7 @@ export class Workspace {
       if (!prepared.ok) return prepared;
     }
     if (plan.file === null) await giveTo(owner, directory);
-    const mayRemove = !usesBundle(order) && this.#steps.every((step) => step.collect === undefined);
+    const mayRemove = this.#steps.every((step) => step.collect === undefined);
     return succeed({ ...plan, input: plan.input(), order, directory, mayRemove, isWarm });
   }
 

@@ -101,7 +101,7 @@ describe('the latch', () => {
         'HOME',
         'LANG',
       ];
-      assert.deepEqual(seen.names, [...names, 'PATH', 'TMPDIR']);
+      assert.deepEqual(seen.names, [...names, 'LOGNAME', 'PATH', 'TMPDIR', 'USER']);
       assert.equal(seen.pid, entered);
       assert.doesNotMatch(seen.third, /^socket/, 'the descriptor of the latch is closed');
       assert.equal(launched.value.pid, entered);

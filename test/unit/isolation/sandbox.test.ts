@@ -98,13 +98,12 @@ for line in open('/proc/self/mounts'):
         print('300 MiB in', spot, kind)
 for place in ('/tmp', '/dev/shm'):
     open(place + '/scratch', 'w').write('x')
-    print(place, os.path.samefile(place, '.'), os.path.exists('scratch'))
-    os.unlink('scratch')`;
+    print(place, os.stat(place).st_dev == own, os.path.exists('scratch'))`;
       const limits = { ...UNLIMITED, memoryBytes: 64 * 1024 ** 2 };
       await using limited = await bench({ ...system, isolation: { limits } });
       for (const each of [worker, limited]) {
         const { stdout, stderr } = await each.run(source, python);
-        assert.equal(stdout, '/tmp True True\n/dev/shm True True\n', stderr);
+        assert.equal(stdout, '/tmp True False\n/dev/shm True False\n', stderr);
       }
     });
 

@@ -28,8 +28,8 @@ for (const [name, runAs] of users) {
       await using worker = await bench(system);
       const source = `import os, time
 open('here', 'w').close()
-parent = os.path.dirname(os.getcwd())
-print(os.listdir(parent) == [os.path.basename(os.getcwd())], os.listdir('.').count('here'))
+parent, own = os.path.split(os.path.dirname(os.getcwd()))
+print(os.listdir(parent) == [own], os.listdir('.').count('here'))
 print(os.listdir('/run/secrets'), [name for name in os.listdir('/proc') if name.isdigit()] < ['3'])
 time.sleep(0.3)`;
       const reports = await Promise.all([worker.run(source, python), worker.run(source, python)]);
@@ -52,18 +52,6 @@ print(before, sent() != '0')`;
         const { stdout, stderr } = await worker.run(source, python);
         assert.equal(stdout, '0 True\n', stderr);
       }
-    });
-
-    test('leaves a place alone where something lies that it shows', async () => {
-      await using worker = await bench({ searchPath: '/usr/bin:/bin', base: '/tmp' });
-      const report = await worker.run(
-        'pwd; ls -A; ls -A /tmp | wc -l; touch /tmp/x || echo no; touch /var/tmp/y; ls -A',
-        {
-          command: 'sh',
-          fileName: 'f',
-        },
-      );
-      assert.match(report.stdout, /^\/tmp\/\S+\nf\n1\nno\nf\ny\n$/);
     });
 
     test('is who made it, and why that takes longer than it need', async () => {

@@ -19,6 +19,8 @@ test('a command comes from the extension, from the #! line, or is the compiled p
   assert.equal(shebang('#!/usr/bin/env python3\nprint()'), 'python3');
   assert.equal(shebang('#!/usr/bin/env -S node --no-warnings\n'), 'node --no-warnings');
   assert.equal(shebang('#! /bin/sh -e\r\n'), '/bin/sh -e');
+  assert.equal(shebang('#!/usr/bin/perl\t-w # -*- perl -*-\n'), '/usr/bin/perl -w');
+  assert.equal(commandFor('a.py', bytes('#!C:\\Python39\\python.exe\r\n')), 'python3');
   assert.equal(shebang('print()'), null);
   assert.equal(shebang('#!\n'), null);
 });
@@ -32,6 +34,8 @@ test('a script that its interpreter could not read is found out', () => {
   assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le').swap16()) ?? '', /in UTF-16/);
   assert.match(flaw('\ufeff#!/bin/sh\n') ?? '', /byte order mark comes before its #! line/);
   assert.match(flaw('#!/bin/sh -e\r\nls\r\n', '/bin/sh -e') ?? '', /end as on Windows .* sh takes the CR/);
+  for (const line of ['#!/bin/bash', 'set -e'])
+    assert.match(flaw(`\ufeff${line}\n`, 'sh') ?? '', /byte order/);
   assert.equal(flaw('\ufeffprint()\r\n', 'python3'), null, 'Python reads both');
   assert.equal(flaw('#!/bin/sh\nprintf "\r\n"\n', 'sh'), null);
   assert.equal(flawOf('a.csv', utf16, 'iconv -f UTF-16'), null, 'data');

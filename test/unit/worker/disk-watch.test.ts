@@ -77,6 +77,21 @@ function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependenc
 }
 
 describe('runs on a disk with room', () => {
+  test('idle pre-warmed processes are counted rarely, unless the disk fills', async () => {
+    const bench = new Bench();
+    let isIdle = true;
+    bench.keep('a', 0);
+    bench.watch.watch({ ...NOBODYS, directory: '/work/a', isIdle: () => isIdle, end: assert.fail });
+    await bench.clock.pass(320_000);
+    assert.equal(bench.counts, 1);
+    bench.free -= 600 * MIB;
+    await bench.clock.pass(250);
+    assert.equal(bench.counts, 2);
+    isIdle = false;
+    await bench.clock.pass(11_000);
+    assert.equal(bench.counts, 3);
+  });
+
   test('are counted now and then, and at once when much of it goes; a run beyond its limit ends', async () => {
     const bench = new Bench();
     bench.run('a');

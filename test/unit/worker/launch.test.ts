@@ -32,14 +32,17 @@ describe('launching a program', () => {
     assert.deepEqual(seen.args, ['12345']);
     assert.equal(basename(seen.file), 'a task.js');
     assert.equal(dirname(seen.file), seen.cwd);
-    assert.equal(basename(seen.cwd), `${report.runId}-1`);
+    assert.equal(basename(dirname(seen.cwd)), `${report.runId}-1`);
     assert.deepEqual(seen.files, ['a task.js']);
     assert.equal(seen.mode, 0o700);
     assert.equal(seen.fileMode, 0o700);
+    const user = report.result?.isolation?.user.replace(/^\d+$/, 'fsched-run');
     assert.deepEqual(seen.env, {
       PATH: process.env.PATH,
       HOME: seen.cwd,
-      TMPDIR: seen.cwd,
+      TMPDIR: `${dirname(seen.cwd)}/tmp`,
+      USER: user,
+      LOGNAME: user,
       LANG: process.env.LANG ?? 'C.UTF-8',
       FSCHED_RUN_ID: report.runId,
       FSCHED_ATTEMPT: '1',

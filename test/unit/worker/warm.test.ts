@@ -60,7 +60,10 @@ describe('a run of a process that stood ready', () => {
         const [expected, seen] = [cold, warm].map(({ stdout, stderr, runId }) => {
           assert.ok(stdout.startsWith('{'), stderr);
           const { loadedAt, ...told } = JSON.parse(stdout.replaceAll(runId, 'RUN'));
-          return { loadedAt, told: JSON.parse(JSON.stringify(told).replaceAll(told.cwd, 'CWD')) };
+          return {
+            loadedAt,
+            told: JSON.parse(JSON.stringify(told).replaceAll(dirname(told.cwd), 'DIRECTORY')),
+          };
         });
         assert.deepEqual(seen?.told, expected?.told);
         assert.deepEqual(
@@ -130,5 +133,5 @@ test('interpreters that are known can be made ready, and no others', () => {
     ['python2'],
   ])
     assert.ok(!isKnown(...words), words.join(' '));
-  assert.equal(dirname(warmWords(['/a/node'], 'f')?.[0] ?? ''), '/a');
+  assert.equal(dirname(warmWords(['/a/node'], 'f')?.words[0] ?? ''), '/a');
 });

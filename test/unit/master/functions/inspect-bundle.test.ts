@@ -55,3 +55,20 @@ test('binaries, jars and named scripts are plain programs', async () => {
   );
   assert.deepEqual([script.handler, script.declared?.runtime], [null, 'python']);
 });
+
+test('a #! line selects the interpreter, unless dependencies are built for that of the node', async () => {
+  const read = async (path: string) =>
+    Buffer.from(path === 'a.py' ? '#!/venv/bin/python -O\nprint()' : 'six');
+  for (const [paths, ...expected] of [
+    [['a.py'], '/venv/bin/python -O', undefined],
+    [['a.py', 'requirements.txt'], 'python3 -O', 'python'],
+  ] as const) {
+    const files = {
+      paths,
+      read: async (path: string) => (paths.some((each) => each === path) ? read(path) : null),
+    };
+    const found = await inspectBundle(files, 'code.tar.gz', { entry: 'a.py' });
+    assert.deepEqual(found.ok && [found.value.fields.command, found.value.declared?.runtime], expected);
+    assert.equal((await inspectBundle(files, 'code.tar.gz', {})).ok, false, 'it has no handler');
+  }
+});

@@ -1,0 +1,23 @@
+/** Replaces an interpreter that a `#!` line names and this node lacks, such as the one in its author's virtualenv. */
+import { createReadStream } from 'node:fs';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../runtimes/shebang.ts';
+import type { Plan, RunContext, WorkspaceServices } from './step.ts';
+
+/** Null if there is no substitute, or if the command is not that of the `#!` line: an explicit one is taken literally. */
+export async function findSubstitute(
+  program: string,
+  plan: Plan,
+  { order, cwd }: RunContext,
+  { findProgram }: WorkspaceServices,
+): Promise<string | null> {
+  const script = plan.file?.source ?? join(plan.access.bundles?.code ?? cwd, order.entry ?? order.fileName);
+  const head = await buffer(createReadStream(script, { end: SHEBANG_BYTES - 1 })).catch(() => null);
+  if (head === null || shebangOf(head) !== order.command) return null;
+  for (const name of substitutesFor(program)) {
+    const found = await findProgram(name);
+    if (found.ok) return found.value;
+  }
+  return null;
+}
