@@ -17,6 +17,7 @@ import {
 import { pathProblem, resolveLinks } from './paths.ts';
 import { readTar } from './read-tar.ts';
 import { readZip } from './read-zip.ts';
+import { readSignature } from './signature.ts';
 
 export interface FileEntry extends Pick<Member, 'isExecutable' | 'mtime' | 'content'> {
   readonly kind: 'file';
@@ -36,7 +37,8 @@ export async function* readEntries(
   limits: ArchiveLimits,
 ): AsyncGenerator<ArchiveEntry> {
   const tree = new Tree(limits);
-  for await (const member of format === 'zip' ? readZip(path) : readTar(path, limits))
+  const actual = (await readSignature(path)) ?? format;
+  for await (const member of actual === 'zip' ? readZip(path) : readTar(path, actual === 'gzip', limits))
     yield* tree.add(member);
   for (const [link, target] of tree.links) {
     const resolved = resolveLinks(link, tree.links);
@@ -69,6 +71,8 @@ class Tree {
     if (kind === 'directory' && (path === '' || path === '.')) return;
     const fault = (problem: string) => new ArchiveError(`${quoted(member.name)} in the archive ${problem}`);
     if (kind === 'special') throw fault('is a device, pipe or socket: leave it out');
+    if (`${path}${member.target}`.includes('\ufffd'))
+      throw fault('has a name that is not UTF-8: rename it, or pack it with tar --format=pax');
     const problem = pathProblem(path, this.#limits.maxDepth);
     if (problem !== null) throw fault(`is no path below its directory: ${problem}`);
     if (member.target.length > MAX_PATH_LENGTH)

@@ -35,8 +35,6 @@ export async function extract(request: ExtractRequest, onUsage: (bytes: number) 
   makeDirectory(directory);
   onUsage(BLOCK_BYTES);
   for await (const entry of entriesOf(request)) {
-    if (entry.path.includes('\ufffd'))
-      throw new ArchiveError(`the name ${quoted(entry.path)} in the archive is not UTF-8: rename it`);
     const path = join(directory, entry.path);
     if (entry.kind === 'file') {
       const magic = await writeEntry(path, entry, onUsage);

@@ -1,6 +1,5 @@
 /** Streams the members of a tar archive, gzipped or not. */
 import { createReadStream } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { createTarDecoder } from 'modern-tar';
@@ -15,8 +14,11 @@ const KINDS: Readonly<Record<string, Member['kind']>> = {
   link: 'hardlink',
 };
 
-export async function* readTar(path: string, limits: ArchiveLimits): AsyncGenerator<Member> {
-  const isCompressed = await isGzip(path);
+export async function* readTar(
+  path: string,
+  isCompressed: boolean,
+  limits: ArchiveLimits,
+): AsyncGenerator<Member> {
   const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
   const tar = isCompressed ? pipeline(file, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined) : file;
   try {
@@ -35,13 +37,6 @@ export async function* readTar(path: string, limits: ArchiveLimits): AsyncGenera
   } finally {
     file.destroy();
   }
-}
-
-/** The extension is unreliable: browsers decompress downloads, and `tar -cf x.tgz` does not compress. */
-async function isGzip(path: string): Promise<boolean> {
-  await using file = await open(path);
-  const { buffer } = await file.read(Buffer.alloc(2), 0, 2, 0);
-  return buffer.readUInt16BE() === 0x1f8b;
 }
 
 const sparse = (name: string): ArchiveError =>
@@ -67,6 +62,9 @@ async function* inspected(chunks: AsyncIterable<Buffer>, limits: ArchiveLimits):
       const type = header.toString('latin1', 156, 157);
       if (type === 'S' && header.toString('latin1', 257, 262) === 'ustar')
         throw sparse(header.toString('utf8', 0, 100).replace(/\0.*/s, ''));
+      // The decoder would report these as regular files too. Their headers have no magic, but do have a checksum.
+      if (/[MV]/.test(type) && /^[0-7]{6}\0 $/.test(header.toString('latin1', 148, 156)))
+        throw new ArchiveError('the archive has a volume header: pack it without --label and --multi-volume');
       const size = /[1-6]/.test(type) ? 0 : Number.parseInt(header.toString('latin1', 124, 136), 8);
       // The end marker has no size. The decoder reports any other invalid header.
       headerAt += size >= 0 ? BLOCK_BYTES * (1 + Math.ceil(size / BLOCK_BYTES)) : Number.POSITIVE_INFINITY;

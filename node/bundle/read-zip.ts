@@ -15,6 +15,11 @@ const KINDS = new Map<number, Member['kind']>([
 ]);
 /** Stored and Deflate. */
 const METHODS: readonly number[] = [0, 8];
+/**
+ * A zip does not name its code page. The default is 437, whose letters Western Windows (850) shares. Names in other code
+ * pages come out of it with symbols, with long runs of accents or, for katakana, with every other letter an â.
+ */
+const MISREAD_NAME = /[^ -~À-ÖØ-öø-ÿªº°]|[^ -~]{4}|â.â/;
 
 export async function* readZip(path: string): AsyncGenerator<Member> {
   const zip = await openPromise(path, { lazyEntries: true, decodeStrings: false });
@@ -42,6 +47,11 @@ export async function* readZip(path: string): AsyncGenerator<Member> {
 /** macOS writes UTF-8 without setting the flag, and PowerShell separates names with backslashes. */
 function nameOf({ fileNameRaw, extraFields }: Entry): string {
   const name = getFileNameLowLevel(isUtf8(fileNameRaw) ? UTF8_FLAG : 0, fileNameRaw, extraFields, false);
+  const isGuessed = !isUtf8(fileNameRaw) && name === getFileNameLowLevel(0, fileNameRaw, [], false);
+  if (isGuessed && MISREAD_NAME.test(name))
+    throw new ArchiveError(
+      `the name ${quoted(name)} in the archive is in an unknown code page: rename it, or pack it with UTF-8 names (7z a -mcu)`,
+    );
   const problem = validateFileName(name);
   if (problem !== null) throw new Error(problem.slice(0, 200));
   return name;

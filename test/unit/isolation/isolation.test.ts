@@ -318,7 +318,7 @@ describe('the sandbox', () => {
           touch /usr/x /etc/x; id -u; grep -E '^(CapEff|NoNew)' /proc/self/status; pwd; touch "$PWD/mine" && ls`;
         const report = await worker.run(source, { command: 'sh', fileName: 'f' });
         const uid = runAs === 'nobody' ? 65534 : process.geteuid?.();
-        const directory = join(worker.directory, 'work', `${report.runId}-1`);
+        const directory = join(worker.directory, 'work', `${report.runId}-1`, 'work');
         const lines = report.stdout.split('\n');
         assert.equal(report.stdout.includes('secret'), false);
         assert.ok(lines.includes(String(uid)), report.stdout);
