@@ -24,9 +24,10 @@ export function beginWait(
   isForwarded: boolean,
   clock: Clock,
 ): void {
-  const key = (request.query as Record<string, unknown> | null)?.[KEY_PARAMETER];
+  const { [KEY_PARAMETER]: key, ...query } = (request.query ?? {}) as Record<string, unknown>;
   if (typeof key === 'string' && request.routeOptions.config.repeatable) {
     request.headers['idempotency-key'] ??= key;
+    request.query = query;
     // Unlike a header, a query can contain characters that cannot be forwarded.
     idempotencyKey(request);
   }
