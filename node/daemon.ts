@@ -434,6 +434,7 @@ async function startParts(
       ...config.rest,
       tls: tlsFilesOf(config),
       allowedHosts: config.allowedHost,
+      proxyTimeout: config.proxyTimeout,
       rateLimit: config.rateLimit,
       maxUploadBytes: config.maxUploadBytes,
       maxFileBytes: config.maxFileBytes,
