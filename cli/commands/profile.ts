@@ -50,7 +50,7 @@ export function registerProfile(program: Command, environment: Environment): voi
     .option(
       '--sizes <sizes>',
       'run once for each size, such as 1000,2000, in place of {size} or SIZE',
-      (list) => list.split(',').map((size) => wholeNumber('--sizes', size)),
+      parseSizes,
     )
     .option('-o, --output <file>', 'write the report to this file')
     .option('--svg <file>', 'draw it into this file as well')
@@ -151,3 +151,9 @@ async function checkWritable(path: string): Promise<void> {
 }
 
 const save = (path: string, text: string): Promise<void> => writeFile(path, text).catch(unwritable(path));
+
+function parseSizes(list: string): number[] {
+  if (/\d,0\d\d\b/.test(list))
+    throw new CliError(EXIT.USAGE, `--sizes: commas separate sizes, so write 1000 or 1_000 instead of 1,000`);
+  return list.split(',').map((size) => wholeNumber('--sizes', size));
+}

@@ -43,15 +43,18 @@ export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
   const positions = COLUMNS.map((name) => table.value.columns.map(columnKey).indexOf(columnKey(name)));
   const records = table.value.rows.map(({ line, cells }) => ({
     line,
-    cells: positions.map((at) => cells[at]?.trim() ?? ''),
+    cells: positions.map((at) => cells[at]?.trim().normalize() ?? ''),
   }));
   const numbers = records.flatMap(({ cells }) => cells.slice(1));
   const isPlain = table.value.delimiter === ',' && !numbers.some((cell) => cell.includes(','));
   const mark = isPlain ? '.' : decimalMarkOf(numbers);
   const rows: Row[] = [];
+  const spellings = new Map<string, string>();
   for (const { line, cells } of records) {
     try {
-      rows.push(parseRow(cells, mark, mostWays));
+      const row = parseRow(cells, mark, mostWays);
+      checkSpelling(row.name, spellings);
+      rows.push(row);
     } catch (error) {
       if (!(error instanceof BadCell)) throw error;
       return { ok: false, error: `line ${line}, ${error.message}` };
@@ -97,6 +100,15 @@ function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: n
   const seconds = numberIn('exec_time', time, mark);
   if (seconds <= 0) throw new BadCell(`column exec_time: ${time} is no time above zero`);
   return { name, inputSize, ways, seconds };
+}
+
+/** A second spelling of a name would silently split its curves. */
+function checkSpelling(name: string, spellings: Map<string, string>): void {
+  const key = name.normalize('NFKC').toLowerCase().replace(/\.$/, '');
+  const earlier = spellings.get(key) ?? name;
+  if (earlier !== name)
+    throw new BadCell(`column name: "${name}" is "${earlier}" above; use one spelling, or distinct names`);
+  spellings.set(key, name);
 }
 
 function numberIn(column: string, cell: string, mark: DecimalMark | null): number {

@@ -64,6 +64,7 @@ export function parseJson(written: string): Outcome<Json, string> {
 }
 
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [/^```/, 'remove the Markdown fence'],
   [/[“”]/, 'replace typographic quotes with straight ones'],
   [/(?:^|[\s,{[])(?:\/[/*]|#)/, 'remove the comments'],
   [/'/, 'put strings in double quotes, not single quotes'],

@@ -132,6 +132,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
       [['--'], 2, /missing required argument/],
       [['sh', '-c', 'echo ran'], 2, /put -- before/],
       [['echo', '--json'], 2, /put -- before/],
+      [['--sizes', '1,000', '--', 'echo', '{size}'], 2, /commas separate sizes/],
       [['--sizes', '1,2', '--', 'echo'], 2, /needs \{size\}/],
       [['-o', 'missing/report', '--', 'echo'], 2, /can't be written/],
     ] as const) {

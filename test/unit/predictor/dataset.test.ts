@@ -97,6 +97,7 @@ describe('a table of curves', () => {
       [`${HEADER}\n"a"b,1,1,2`, /^line 2: misplaced quote/],
       [`${HEADER}\na,25.000,1,2.5`, /^line 2, column input_size: "25.000" is ambiguous/],
       ['name;input_size;cos;exec_time\na;1;1;1,375', /^line 2, column exec_time: "1,375" is ambiguous/],
+      [`${HEADER}\n${good}\nA,1,2,2`, /^line 3, column name: "A" is "a" above/],
       [`${HEADER}\n,1,1,2`, /^line 2, column name: it is empty/],
       [`${HEADER}\n\na,big,1,2`, /^line 3, column input_size: "big" is not a number$/],
       [`${HEADER}\na,0,1,2`, /^line 2, column input_size: 0 is no whole number above zero$/],
