@@ -10,6 +10,181 @@ export type AcceptedRun = {
   state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
 };
 
+export type ArrayItem = {
+  /** The position in the array, from 0. */
+  index: number;
+  /** For a range: the number that the run received. */
+  array_index?: number | undefined;
+  state: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
+  run_id: string | null;
+};
+
+export type ArrayItemPage = {
+  items: Array<ArrayItem>;
+  next: number | null;
+};
+
+export type ArrayList = {
+  arrays: Array<ArrayStatus>;
+  /** How many there are on all pages. */
+  total: number;
+  next: string | null;
+};
+
+export type ArrayRequest = {
+  /** Name of the function: its newest task is run, or the one of NAME@VERSION. */
+  function_name: string;
+  /** With `range`: an object, to which `array_index` is added. */
+  parameters?: unknown | undefined;
+  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  max_slowdown?: number | undefined;
+  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  secrets?: { [key: string]: string } | undefined;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
+  time_limit_seconds?: number | undefined;
+  /** Of the runs of one tenant those with a higher one start first. */
+  priority?: number | undefined;
+  /** If it has not started by then it is not started any more, and has timed out. */
+  start_by?: number | string | undefined;
+  /** Its program is ended then at the latest, and has timed out. */
+  finish_by?: number | string | undefined;
+  /** Run that has to be over before this one starts, or several. */
+  after?: string | Array<string> | undefined;
+  /** Start it also when such a run did not succeed; else it is cancelled then. */
+  after_any_end?: boolean | undefined;
+  /** Stage the output files of the `after` runs in after/0, after/1 and so on. */
+  after_outputs?: boolean | undefined;
+  /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
+  inputs?: Array<{
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** SHA-256 of the bytes, in hexadecimal. */
+    sha256: string;
+  } | {
+    /** Path relative to the working directory of the run. */
+    name: string;
+    /** Id of the run. */
+    run_id: string;
+    /** An output file or directory. Default: all outputs, as a directory. */
+    output?: string | undefined;
+  }> | undefined;
+  /** Files or directories to collect from the working directory after the run. */
+  outputs?: Array<string> | undefined;
+  /** So often it is carried out again after its program failed; 0 when absent. */
+  retries?: number | undefined;
+  /** Before the first retry, 1 when absent; twice as long before each that follows. */
+  backoff_seconds?: number | undefined;
+  /** Exit statuses after which it is, and `timeout`; when absent all but 0, and no time-out. */
+  retry_on?: Array<number | "timeout"> | undefined;
+  /** Labels that its node has to have (`fsched start --label`). */
+  requires?: Array<string> | undefined;
+  /** Of the nodes with room it goes to one with most of these labels; it does not wait for one. */
+  prefers?: Array<string> | undefined;
+  /** Of the nodes with room it goes to one with the fewest runs of its task that are spread, too. */
+  spread?: boolean | undefined;
+  /** Whether it may be carried out a second time, on another node, when it takes much longer than such runs do: whichever ends first with success gives the result, and the other is ended. For programs that may run twice. Not when absent. */
+  race?: boolean | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** CPUs that are kept for it. */
+  cpus?: number | undefined;
+  /** One item for each of these numbers. Give either this or `items`. */
+  range?: {
+    first: number;
+    last: number;
+    step?: number | undefined;
+  } | undefined;
+  /** The parameters of one run each, passed on as written. */
+  items?: Array<unknown> | undefined;
+  /** The total number of items, if `items` has only the first ones. */
+  size?: number | undefined;
+};
+
+export type ArrayResult = {
+  /** The position in the array, from 0. */
+  index: number;
+  /** For a range: the number that the run received. */
+  array_index?: number | undefined;
+  state: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
+  run_id: string | null;
+  /** The run is no longer retained; only its state is known. */
+  expired?: boolean | undefined;
+  stdout?: string | undefined;
+  stderr?: string | undefined;
+  exit_status?: number | null | undefined;
+  error?: string | null | undefined;
+  stdout_truncated?: boolean | undefined;
+  stderr_truncated?: boolean | undefined;
+  stdout_base64?: string | null | undefined;
+  stderr_base64?: string | null | undefined;
+  /** The handler's return value. Absent if there is none. */
+  value?: unknown | undefined;
+  /** The exception that a handler raised. */
+  exception?: {
+    /** Exception class. */
+    type: string;
+    /** Exception message. */
+    message: string;
+    /** Stack trace, as the runtime prints it. */
+    stack: string;
+  } | undefined;
+  /** Output files, if the run declared any. */
+  files?: Array<OutputFile> | undefined;
+};
+
+export type ArrayResultPage = {
+  results: Array<ArrayResult>;
+  next: number | null;
+};
+
+export type ArrayRetry = {
+  retried: number;
+  /** An array and the progress of its items. */
+  array: ArrayStatus;
+};
+
+export type ArrayRetryRequest = {
+  /** Also retry cancelled items. */
+  include_cancelled?: boolean | undefined;
+  /** Use the newest version of the function for all runs that are created from now on. */
+  latest?: boolean | undefined;
+};
+
+export type ArrayStatus = {
+  array_id: string;
+  tenant: string;
+  function_name: string;
+  task_id: string;
+  state: "uploading" | "running" | "cancelling" | "succeeded" | "failed" | "cancelled";
+  size: number;
+  /** Items received. Nothing runs until this equals `size`. */
+  uploaded: number;
+  /** Items by state; they add up to `size`. A pending item has no run yet. */
+  counts: {
+    pending: number;
+    queued: number;
+    running: number;
+    succeeded: number;
+    failed: number;
+    timed_out: number;
+    cancelled: number;
+    lost: number;
+  };
+  /** How often failed items were retried. */
+  retries: number;
+  error: string | null;
+  created_at: string;
+  finished_at: string | null;
+  expires_at: string | null;
+};
+
+export type ArrayUpload = {
+  /** The number of items before these. */
+  offset: number;
+  /** The parameters of one run each, passed on as written. */
+  items: Array<unknown>;
+};
+
 export type AuditTrail = {
   entries: Array<{
     at: string;
@@ -98,6 +273,23 @@ export type Caller = {
   /** What it may do. */
   scope: "read" | "submit" | "operate" | "admin";
   tenant: string | null;
+};
+
+export type CancelAnswer = {
+  runs: Array<{
+    run_id: string;
+    state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
+  } | {
+    run_id: string;
+    /** What is wrong and what to do. */
+    message: string;
+    /** For programs; none changes its meaning. */
+    code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
+  }>;
+};
+
+export type CancelRequest = {
+  run_ids: Array<string>;
 };
 
 export type ChangedLogLevel = {
@@ -2288,6 +2480,228 @@ export type Paths = {
         200: {
           content: {
             "application/octet-stream": string;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/runs/cancel": {
+    /** Cancel many runs. A run that cannot be cancelled does not affect the others. The request is safe to repeat. */
+    post: {
+      parameters: {
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": CancelRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": CancelAnswer;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays": {
+    /** Submit an array. Accepts all items or none, however full the queue is. The error for an invalid item starts with "item INDEX:", counted from 0. */
+    post: {
+      parameters: {
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": ArrayRequest;
+        };
+      };
+      responses: {
+        202: {
+          content: {
+            "application/json": ArrayStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+    /** List arrays. */
+    get: {
+      parameters: {
+        query?: {
+          /** At most this many; 100 when absent. */
+          limit?: number | undefined;
+          /** Go on where another page ended, whose `next` this is. */
+          cursor?: string | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ArrayList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays/{array_id}/items": {
+    /** Upload more items of an array. The array starts when it has `size` items. Repeating a request has no effect. */
+    post: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": ArrayUpload;
+        };
+      };
+      responses: {
+        202: {
+          content: {
+            "application/json": ArrayStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+    /** List the states and run ids of the items of an array. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+        query?: {
+          /** The first index to consider. */
+          offset?: number | undefined;
+          /** At most this many; 100 when absent. */
+          limit?: number | undefined;
+          state?: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ArrayItemPage;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays/{array_id}/cancel": {
+    /** Cancel the unfinished items of an array. The array is `cancelling` until all its runs have ended. A finished array is left as it is. */
+    post: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+      };
+      responses: {
+        202: {
+          content: {
+            "application/json": ArrayStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays/{array_id}/retry-failed": {
+    /** Retry the failed items of an array. Each item that failed, timed out or was lost gets a new run with its original parameters, secrets and options. */
+    post: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+        header?: {
+          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": ArrayRetryRequest;
+        };
+      };
+      responses: {
+        202: {
+          content: {
+            "application/json": ArrayRetry;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays/{array_id}": {
+    /** Delete an array that is not active. Drops the parameters and secrets that it keeps for retries. Its runs remain. */
+    delete: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ArrayStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Show an array, or wait for it. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+        query?: {
+          /** Seconds to wait for the array to finish. Repeat the request to wait longer. */
+          wait?: number | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ArrayStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/arrays/{array_id}/results": {
+    /** List the items of an array with their output and return values. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the array. */
+          array_id: string;
+        };
+        query?: {
+          /** The first index to consider. */
+          offset?: number | undefined;
+          /** At most this many; 100 when absent. */
+          limit?: number | undefined;
+          state?: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": ArrayResultPage;
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;

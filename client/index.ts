@@ -10,6 +10,7 @@ import createClient, { type Client } from 'openapi-fetch';
 import type { Paths } from './api.ts';
 
 export type * from './api.ts';
+export { arrayResults, waitForArray } from './arrays.ts';
 
 export interface FschedClientOptions {
   /** Of any node, such as http://127.0.0.1:8200; in a browser '' is the node that served the page. */

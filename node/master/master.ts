@@ -23,6 +23,8 @@ import type { Tracing } from '../tracing/tracing.ts';
 import { Admission } from './admission.ts';
 import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
 import { ArchiveWriter } from './archive/writer.ts';
+import { ArrayController } from './arrays/controller.ts';
+import { ArrayService } from './arrays/service.ts';
 import { Autopilot, type AutopilotOptions } from './autopilot.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './background-profiler.ts';
 import { BenchmarkService } from './benchmark-service.ts';
@@ -114,6 +116,8 @@ export class Master {
   readonly functions: Functions;
   readonly planner: WayPlanner;
   readonly runs: RunService;
+  readonly arrays: ArrayService;
+  readonly #arrayController: ArrayController;
   readonly benchmarks: BenchmarkService;
   readonly trainer: Trainer;
   readonly #backgroundProfiler: BackgroundProfiler;
@@ -175,6 +179,9 @@ export class Master {
       writer,
       vault,
     });
+    const forArrays = { ...dependencies, runs: this.runs, scheduler: this.scheduler, vault, propose };
+    this.arrays = new ArrayService(forArrays);
+    this.#arrayController = new ArrayController(forArrays);
     const forBenchmarks = {
       ...dependencies,
       domains: () => this.scheduler.domains(),
@@ -236,9 +243,11 @@ export class Master {
     this.courier.start();
     this.files.start();
     this.functions.start();
+    this.#arrayController.start();
   }
 
   stop(): void {
+    this.#arrayController.stop();
     this.functions.stop();
     this.files.stop();
     this.courier.stop();
@@ -335,7 +344,8 @@ export class Master {
     });
   }
 
-  deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
+  async deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
+    if (force) await this.arrays.cancelAllOf(id);
     const cancel = (run: string) => this.cancel(run);
     return deleteTask({ id, force }, { ...this.#deps, propose: this.#propose, cancel });
   }

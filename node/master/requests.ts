@@ -92,6 +92,10 @@ export interface SubmitRequest
     Pick<CallRequest, 'inputs' | 'outputs'> {
   /** Reject a plain program, which has no return value. */
   readonly requiresHandler?: true;
+  /** Run this version of the function instead of resolving its name. */
+  readonly taskId?: string;
+  /** The run id and position of an array item. */
+  readonly item?: Required<Pick<RunSpec, 'id' | 'array'>>;
   /** Whose function it is. Absent: the default one. */
   readonly tenant?: string;
   /** Runs that it comes after must be of this tenant, or of a part of it. Absent: of any. */

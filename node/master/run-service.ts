@@ -109,7 +109,19 @@ export class RunService {
   }
 
   /** As `run`, but a function that was never benchmarked runs too, with an equal share of a domain. */
-  async submit(request: SubmitRequest): Promise<Answer<Run>> {
+  submit(request: SubmitRequest): Promise<Answer<Run>> {
+    return this.#submit(request, (admit) => admit());
+  }
+
+  /** Makes the checks of `submit` without creating a run. */
+  validate(request: SubmitRequest): Promise<Answer<unknown>> {
+    return this.#submit(request, async () => succeed(null));
+  }
+
+  async #submit<T>(
+    request: SubmitRequest,
+    onValid: (admit: () => Promise<Answer<Run>>) => Promise<Answer<T>>,
+  ): Promise<Answer<Run | T>> {
     const { tables } = this.#deps;
     const {
       tenant = DEFAULT_TENANT,
@@ -126,7 +138,10 @@ export class RunService {
       needs,
     } = request;
     const { within } = request;
-    const resolved = resolveFunction(tables, { tenant, name: request.functionName });
+    const resolved =
+      request.taskId === undefined
+        ? resolveFunction(tables, { tenant, name: request.functionName })
+        : pinnedTask(tables, request.taskId);
     // By name: a newer task may have taken it since. That of a deleted task isn't known any more.
     const isAsked = (task: Task | undefined) =>
       [undefined, request.functionName].includes(task?.name) ||
@@ -184,10 +199,12 @@ export class RunService {
     }
     const call = this.#prepare(task, request);
     if (!call.ok) return call;
-    const plan = this.#plan(task, call.value, request.maxSlowdown);
-    const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-    const own = { ...planned, ...urgency, ...needsOf(task, needs) };
-    return await this.#admit(own, request.secrets, changed);
+    return await onValid(() => {
+      const plan = this.#plan(task, call.value, request.maxSlowdown);
+      const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
+      const own = { ...planned, ...urgency, ...needsOf(task, needs), ...request.item };
+      return this.#admit(own, request.secrets, changed);
+    });
   }
 
   /** One measurement of a benchmark. */
@@ -257,6 +274,11 @@ export class RunService {
     if (!admitted.ok || admitted.value.spec.id === spec.id) return admitted;
     return sameOrConflict(admitted.value, changed);
   }
+}
+
+function pinnedTask(tables: Pick<Tables, 'task'>, id: string): Answer<Task> {
+  const task = tables.task(id);
+  return task ? succeed(task) : unknownTask(id);
 }
 
 /** Of a tenant that may have fewer, no run is given more. */

@@ -218,6 +218,19 @@ export class Scheduler {
     return this.#deps.tables.queueLength + this.#pending.waiting;
   }
 
+  /** How many more runs of the tenant `admit` would queue now. */
+  queueRoom(tenant: string): number {
+    const { tenants } = this.#deps.tables;
+    const lineage = lineageOf(tenant);
+    const free = this.#options.queueLimit - this.queueLength();
+    const own = this.#queuedWithin(lineage[0] ?? tenant);
+    const share = tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
+    const quotas = lineage.map(
+      (name) => (tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - this.#queuedWithin(name),
+    );
+    return Math.max(0, Math.min(free, share, ...quotas));
+  }
+
   /** Commits a new run, placed or waiting. */
   async admit(spec: RunSpec): Promise<Answer<Run>> {
     const refusal = this.#deps.backpressure?.();

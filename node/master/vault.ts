@@ -124,6 +124,13 @@ export class Vault {
           id: webhook.id,
           secrets: anew,
         }));
+      for (const { id, secrets } of tables.arrays.all().map(({ header }) => header.spec))
+        await this.#sealAnew(`array ${id}`, secrets, (anew) => ({
+          type: 'array-secrets',
+          arrayId: id,
+          secrets: anew,
+          atMs: this.#deps.clock.nowMs(),
+        }));
     } finally {
       this.#isBusy = false;
     }

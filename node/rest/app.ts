@@ -18,6 +18,9 @@ import { drainRest } from './linger.ts';
 import { registerOpenApi } from './openapi.ts';
 import { RateLimits } from './rate-limits.ts';
 import { traceIdOfRequest, traceRequest } from './request-trace.ts';
+import { arrayReadRoutes } from './routes/array-reads.ts';
+import { arrayRoutes } from './routes/arrays.ts';
+import { cancelRoutes } from './routes/cancel-runs.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import type { App, RouteContext } from './routes/context.ts';
 import { dashboardRoutes } from './routes/dashboard.ts';
@@ -102,6 +105,9 @@ export function buildApp(context: AppContext): App {
       executionRoutes,
       deploymentRoutes,
       runRoutes,
+      cancelRoutes,
+      arrayRoutes,
+      arrayReadRoutes,
       uploadRoutes,
       outputRoutes,
       eventRoutes,

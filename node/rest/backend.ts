@@ -18,7 +18,9 @@ import type { Profile, Task } from '../../protocols/schema/task.ts';
 import type { Tenant } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
+import type { ArrayView } from '../arrays/view.ts';
 import type { Room } from '../disk/reserve.ts';
+import type { ArrayService } from '../master/arrays/service.ts';
 import type { DeletedTask } from '../master/delete-task.ts';
 import type { Functions } from '../master/functions/index.ts';
 import type { QualifiedName } from '../master/names.ts';
@@ -255,6 +257,9 @@ export interface RestBackend {
     options: { readonly follow: boolean; readonly signal: AbortSignal },
   ): Promise<Answer<Readable>>;
   cancelRun(id: string): Promise<Answer<Run>>;
+
+  readonly arrays: { get(id: string): ArrayView | undefined; all(): readonly ArrayView[] };
+  changeArrays<T>(change: (service: ArrayService) => Promise<Answer<T>>): Promise<Answer<T>>;
   /** Oldest first. */
   schedules(): readonly ScheduleView[];
   scheduleNamed(name: QualifiedName): Answer<ScheduleView>;

@@ -44,6 +44,7 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'tasks', description: 'Uploaded programs and their profiles.' },
         { name: 'execution', description: 'Run, benchmark and submit.' },
         { name: 'runs', description: 'Executions and their output.' },
+        { name: 'arrays', description: 'Many runs of one function, managed together.' },
         { name: 'files', description: 'Input and output files of runs.' },
         { name: 'schedules', description: 'Functions that are run by the clock.' },
         { name: 'webhooks', description: 'Who is told when runs are over.' },

@@ -304,6 +304,11 @@ export class DaemonBackend implements RestBackend {
     return this.#withMaster((master) => master.cancel(id));
   }
 
+  get arrays(): RestBackend['arrays'] {
+    return this.#deps.tables.arrays;
+  }
+  changeArrays: RestBackend['changeArrays'] = (change) => this.#withMaster((master) => change(master.arrays));
+
   schedules(): readonly ScheduleView[] {
     const { tables, master } = this.#deps;
     return tables.schedules.all().map((state) => viewSchedule(state, tables, master()?.timekeeper ?? null));

@@ -6,6 +6,7 @@
 
 import Type from 'typebox';
 import { HashList, Segment } from '../../protocols/schema/archive.ts';
+import { ArrayChunk, ArrayHeader, ArrayId, ItemBytes } from '../../protocols/schema/array.ts';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
 import { FeatureLevel } from '../../protocols/schema/features.ts';
@@ -32,6 +33,7 @@ import { Tenant, TenantAccount, TenantName } from '../../protocols/schema/tenant
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../protocols/schema/token.ts';
 import { WebhookId, WebhookState } from '../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
+import { bytesOf, specBytes } from '../arrays/view.ts';
 import { recordBytes } from './record-size.ts';
 
 const FORMAT = 1;
@@ -90,6 +92,8 @@ export const Row = Type.Union([
   row('webhook', { state: WebhookState }),
   /** Continues the pending events of a webhook. Absent at level 1. */
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
+  row('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
+  row('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
   row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
 ]);
 export type Row = Value<typeof Row>;
@@ -132,6 +136,9 @@ function encodeChunk(rows: readonly Row[]): Uint8Array {
 
 /** What can make a row large. */
 function weightOf(each: Row): number {
+  if (each.type === 'array') return specBytes(each.header.spec);
+  // The decoder also limits the number of values in a chunk, so short items weigh more than their text.
+  if (each.type === 'array-chunk') return bytesOf(each.chunk.items) + 8 * each.chunk.items.length;
   if (each.type === 'webhook-events') return CHUNK_BYTES;
   if (each.type === 'segment') return each.segment.listed.length * LISTED_ENTRY_BYTES;
   if (each.type !== 'run' && each.type !== 'pinned-run') return 0;

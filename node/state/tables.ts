@@ -6,6 +6,7 @@
 
 import { createHash } from 'node:crypto';
 import type { ArchiveChange } from '../../protocols/schema/archive.ts';
+import type { ArrayCommand } from '../../protocols/schema/array.ts';
 import type { TableVersions } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { advertisedLevel, BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
@@ -19,6 +20,7 @@ import type { NodeId, Restoration, StateMachine } from '../consensus/types.ts';
 import type { Cancel } from '../ports.ts';
 import { ActiveRuns } from './active-runs.ts';
 import { ArchiveTable, revisionsOf, withoutFiles } from './archive.ts';
+import { ArrayTable } from './arrays.ts';
 import { type AttemptEnd, recordAttempt } from './attempts.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
@@ -106,6 +108,7 @@ export class Tables implements StateMachine<ApplyResult> {
   readonly #schedules = new ScheduleTable();
   readonly #webhooks = new WebhookTable();
   readonly #files = new FileTable();
+  readonly #arrays = new ArrayTable();
   readonly #archive = new ArchiveTable();
   readonly #versions = { ...NO_CHANGES };
   readonly #listeners = new Set<AppliedListener>();
@@ -158,6 +161,7 @@ export class Tables implements StateMachine<ApplyResult> {
     this.#schedules.clear();
     this.#webhooks.clear();
     this.#files.clear();
+    this.#arrays.clear();
     this.#archive.clear();
     this.#oldest = null;
     Object.assign(this.#versions, NO_CHANGES);
@@ -191,6 +195,7 @@ export class Tables implements StateMachine<ApplyResult> {
       ...this.#webhooks.rows(this.#hasHistory),
       ...this.#archive.rows(),
       ...this.#files.rows(),
+      ...this.#arrays.rows(),
     ]);
   }
 
@@ -312,6 +317,9 @@ export class Tables implements StateMachine<ApplyResult> {
   runTimes(taskId: string, { withGuessed = false } = {}): readonly RunTimes[] {
     return this.#runTimes.of(taskId).filter(({ guessed }) => withGuessed || !guessed);
   }
+  get arrays(): Pick<ArrayTable, 'get' | 'all' | 'withKey' | 'needsFile'> {
+    return this.#arrays;
+  }
   get files(): Pick<FileTable, 'get' | 'all'> {
     return this.#files;
   }
@@ -365,7 +373,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const members = [this.members(), [...this.#drained]];
     const tables: unknown[] = [members, this.tasks(), profiles, runs, learned, doors, this.#versions];
     // Nodes that don't know these yet have the same while there are none.
-    for (const table of [this.#tenants, this.#schedules, this.#webhooks, this.#files])
+    for (const table of [this.#tenants, this.#schedules, this.#webhooks, this.#files, this.#arrays])
       if (!table.isEmpty) tables.push(table);
     if (!this.#archive.isEmpty) tables.push(this.#archive);
     tables.push(...this.#levelRows());
@@ -422,6 +430,10 @@ export class Tables implements StateMachine<ApplyResult> {
       case 'tenant':
       case 'tenant-account':
         this.#tenants.restore(row);
+        break;
+      case 'array':
+      case 'array-chunk':
+        this.#arrays.restore(row);
         break;
       case 'file':
         this.#files.put(row.file);
@@ -520,7 +532,9 @@ export class Tables implements StateMachine<ApplyResult> {
       case 'file-delete':
         return this.#files.delete(command) ? this.#changed('tasks') : NOT_FOUND;
       case 'files-expire':
-        this.#files.deleteWhere(({ uploadedAtMs }) => uploadedAtMs < command.uploadedBeforeMs);
+        this.#files.deleteWhere(
+          (file) => file.uploadedAtMs < command.uploadedBeforeMs && !this.#arrays.needsFile(file),
+        );
         return this.#changed('tasks');
       case 'run-files-delete':
         return this.#deleteOutputs(command.runId);
@@ -577,12 +591,21 @@ export class Tables implements StateMachine<ApplyResult> {
         return this.#changed('models');
       case 'model-select':
         return this.#models.select(command.version) ? this.#changed('models') : NOT_FOUND;
+      default:
+        return this.#changeArray(command);
     }
   }
 
   #changed(table: keyof TableVersions): ApplyResult {
     this.#versions[table] += 1;
     return OK;
+  }
+
+  #changeArray(command: ArrayCommand): ApplyResult {
+    const owner = command.type === 'array-create' ? command.array : command;
+    if ('secrets' in owner && !this.#clusterKeys.accepts(owner.secrets)) return STALE;
+    const result = this.#arrays.apply(command);
+    return result.ok ? this.#changed('runs') : result;
   }
 
   #putMember(member: Member): ApplyResult {
@@ -662,6 +685,7 @@ export class Tables implements StateMachine<ApplyResult> {
       return IN_USE;
     this.#tenants.delete(name);
     this.#files.deleteWhere(isOfIt);
+    this.#arrays.deleteWhere(isOfIt);
     return this.#changed('members');
   }
 
@@ -759,12 +783,14 @@ export class Tables implements StateMachine<ApplyResult> {
     if (same !== undefined) return { ok: false, code: 'EXISTS', runId: same };
     if (this.#runs.has(spec.id)) return { ok: false, code: 'EXISTS', runId: spec.id };
     if (!this.#clusterKeys.accepts(spec.secrets)) return STALE;
+    if (!this.#arrays.admits(spec)) return STALE;
     if (spec.rivalOf !== undefined) {
       const raced = this.#stepRun(spec.rivalOf.runId, (first) => enterRace(first, spec, assignment));
       if (!raced.ok) return STALE;
     }
     const run = { ...createRun(spec, assignment), ...(this.#hasHistory && { serial: this.#versions.runs }) };
     this.#runs.set(spec.id, run);
+    this.#arrays.follow(run);
     this.#active.put(run);
     if (spec.idempotencyKey !== null) {
       this.#runByKey.set(spec.idempotencyKey, spec.id);
@@ -782,6 +808,7 @@ export class Tables implements StateMachine<ApplyResult> {
     const over = isTerminal(next);
     const kept = over ? dropInputs(next) : next;
     this.#runs.set(runId, kept);
+    this.#arrays.follow(kept);
     if (over) {
       this.#active.delete(runId);
       this.#tenants.record(heldBy(kept));

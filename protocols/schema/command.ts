@@ -2,6 +2,7 @@
 
 import Type from 'typebox';
 import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
+import { ARRAY_COMMANDS } from './array.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Attempt,
@@ -169,5 +170,6 @@ export const Command = Type.Union([
   command('model-drop', { model: DroppedModel }),
   /** Back or forth to a version that is known, 0: what the program ships with. */
   command('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
+  ...ARRAY_COMMANDS,
 ]);
 export type Command = Value<typeof Command>;

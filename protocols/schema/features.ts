@@ -14,6 +14,7 @@ export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 /** Each title is a plural noun phrase for error messages. */
 export const FEATURES = {
   tenantNames: { level: 2, title: 'per-tenant names' },
+  arrays: { level: 2, title: 'arrays' },
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
   runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
 } as const;

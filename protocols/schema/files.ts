@@ -24,7 +24,7 @@ export const RunFile = Type.Object({ name: RunPath, ...BlobRef.properties });
 export type RunFile = Value<typeof RunFile>;
 
 /** A file or directory that a parent run produces. `output: null` selects all of its outputs. */
-const ParentOutput = Type.Object({ name: RunPath, runId: RunId, output: nullable(RunPath) });
+export const ParentOutput = Type.Object({ name: RunPath, runId: RunId, output: nullable(RunPath) });
 
 export const RunInput = Type.Union([RunFile, ParentOutput]);
 export type RunInput = Value<typeof RunInput>;

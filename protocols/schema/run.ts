@@ -365,6 +365,8 @@ export const RunSpec = Type.Object({
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
   /** Present when the run builds the dependencies of its task instead of executing it. */
   build: Type.Optional(BuildStep),
+  /** The array item that the run executes. Needs the feature `arrays`. */
+  array: Type.Optional(Type.Object({ id: name(128), index: whole() })),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
   /** What its client asked for it within. Absent: nobody said. */
   traceparent: Type.Optional(TraceParent),

@@ -128,7 +128,11 @@ export class FileService {
   #expire(): void {
     const { tables, propose, clock } = this.#deps;
     const uploadedBeforeMs = clock.nowMs() - UPLOAD_RETENTION_MS;
-    if (tables.files.all().some((file) => file.uploadedAtMs < uploadedBeforeMs))
+    if (
+      tables.files
+        .all()
+        .some((file) => file.uploadedAtMs < uploadedBeforeMs && !tables.arrays.needsFile(file))
+    )
       void propose({ type: 'files-expire', uploadedBeforeMs });
   }
 }

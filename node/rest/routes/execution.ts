@@ -8,7 +8,7 @@ import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { elementSources, memberSource } from '../../json-source.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../master/requests.ts';
 import type { RestBackend } from '../backend.ts';
-import { ApiError, failureToError, unwrap } from '../errors.ts';
+import { ApiError, failureToError, noMaster, unwrap } from '../errors.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
 import { traceOf } from '../request-trace.ts';
 import {
@@ -65,7 +65,7 @@ function toRequest(
 }
 
 /** @param text the JSON that `body` was read from */
-const toSubmission = (
+export const toSubmission = (
   body: SubmitBodyJson,
   text: string,
   { own: tenant, within }: Reach,
@@ -272,6 +272,15 @@ export function executionRoutes(app: App, context: RouteContext): void {
       const texts = elementSources(memberSource(request.bodyText ?? '', 'runs') ?? '');
       const key = idempotencyKey(request);
       const reach = reachOf(request);
+      // All are converted before the first is submitted, so that a 400 never leaves runs behind.
+      const submissions = runs.map((body, at) => {
+        try {
+          return toSubmission(body, texts[at] ?? '', reach, clock.nowMs());
+        } catch (error) {
+          if (!(error instanceof ApiError)) throw error;
+          throw new ApiError(error.code, `runs[${at}]: ${error.message}; this request created no runs`);
+        }
+      });
       const answers: Answer<Run>[] = [];
       while (answers.length < runs.length) {
         const last = answers.at(-1);
@@ -279,20 +288,25 @@ export function executionRoutes(app: App, context: RouteContext): void {
           answers.push(last);
           continue;
         }
-        const asked = runs.slice(answers.length, answers.length + TOGETHER).map((body, index) => {
-          const at = answers.length + index;
-          const idempotencyKey = key && keyOfPart(key, at);
-          return backend.submit({
-            ...toSubmission(body, texts[at] ?? '', reach, clock.nowMs()),
-            ...traceOf(request),
-            idempotencyKey,
+        const asked = submissions
+          .slice(answers.length, answers.length + TOGETHER)
+          .map((submission, index) => {
+            const at = answers.length + index;
+            const idempotencyKey = key && keyOfPart(key, at);
+            return backend.submit({
+              ...submission,
+              ...traceOf(request),
+              idempotencyKey,
+            });
           });
-        });
         answers.push(...(await Promise.all(asked)));
       }
       // Whoever asks again by the same key gets all, also those that were made.
       const lost = answers.find((answer) => !answer.ok && answer.error.code === 'NO_MASTER');
-      if (lost !== undefined) unwrap(lost);
+      if (lost !== undefined)
+        throw noMaster(
+          `the master changed, and part of the batch may have been accepted; repeat the request with "Idempotency-Key: ${key}" to get every run exactly once`,
+        );
       return reply.code(202).send({
         runs: answers.map((answer) =>
           answer.ok

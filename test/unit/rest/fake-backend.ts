@@ -36,6 +36,7 @@ import type {
 import type { BearerFault, Principal } from '../../../node/rest/principal.ts';
 import { EventLog } from '../../../node/service/event-log.ts';
 import { Signal } from '../../../node/signal.ts';
+import { ArrayTable } from '../../../node/state/arrays.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { LearnedFrom, ModelVersion } from '../../../protocols/schema/model.ts';
@@ -494,6 +495,10 @@ export class FakeBackend implements RestBackend {
     options.signal.addEventListener('abort', () => this.aborted.push('output'));
     return this.onOutput(id, stream, options);
   };
+
+  readonly arrays = new ArrayTable();
+  changeArrays: RestBackend['changeArrays'] = async () =>
+    fail({ code: 'CONFLICT', message: 'arrays need feature level 2' });
 
   async cancelRun(id: string): Promise<Answer<Run>> {
     const view = this.tables.runs.get(id);

@@ -2,6 +2,7 @@
 import type { RouteScope } from '../../../node/rest/principal.ts';
 
 export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
+  'DELETE /arrays/{array_id}': 'submit',
   'DELETE /cluster/workers/{id}': 'admin',
   'DELETE /files/{sha256}': 'submit',
   'DELETE /runs/{run_id}': 'submit',
@@ -12,6 +13,10 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'DELETE /tokens/{id}': 'admin',
   'DELETE /webhooks/{name}': 'operate',
   'GET /': 'read',
+  'GET /arrays': 'read',
+  'GET /arrays/{array_id}': 'read',
+  'GET /arrays/{array_id}/items': 'read',
+  'GET /arrays/{array_id}/results': 'read',
   'GET /audit': 'admin',
   'GET /cluster': 'read',
   'GET /cluster/worker/list': 'read',
@@ -40,6 +45,10 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /tokens': 'admin',
   'GET /webhooks': 'operate',
   'GET /whoami': 'read',
+  'POST /arrays': 'submit',
+  'POST /arrays/{array_id}/cancel': 'submit',
+  'POST /arrays/{array_id}/items': 'submit',
+  'POST /arrays/{array_id}/retry-failed': 'submit',
   'POST /cluster/backup': 'admin',
   'POST /cluster/master/transfer': 'operate',
   'POST /cluster/worker/add': 'admin',
@@ -53,6 +62,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /predictor/model/select': 'operate',
   'POST /predictor/model/train': 'operate',
   'POST /runs/batch': 'submit',
+  'POST /runs/cancel': 'submit',
   'POST /schedules': 'submit',
   'POST /schedules/{name}/pause': 'submit',
   'POST /submit': 'submit',

@@ -127,6 +127,22 @@ test('of a batch those are refused for which there is no room, or no function; w
     assert.equal((await rest.call('POST', '/runs/batch', body)).status, 400);
 });
 
+test('a batch that is answered with 400 creates no runs, and names the item', async () => {
+  await using rest = await startRest();
+  const valid = Array.from({ length: 40 }, () => ({ function_name: 'f' }));
+  for (const flaw of [
+    { start_by: '1970-01-01T00:00:00Z' },
+    { backoff_seconds: 1 },
+    { after_outputs: true },
+  ]) {
+    const reply = await rest.call('POST', '/runs/batch', {
+      runs: [...valid, { function_name: 'f', ...flaw }],
+    });
+    assert.deepEqual([reply.status, rest.backend.submissions.length], [400, 0]);
+    assert.match(reply.text, /runs\[40\]/);
+  }
+});
+
 test('submit takes any JSON value as parameters, or none', async () => {
   await using rest = await startRest();
   for (const parameters of [null, 0, 'text', [1], { __proto__: null, a: 1 }]) {

@@ -1,0 +1,52 @@
+/** What the parts of the master that handle arrays share. */
+import type { ArraySpec } from '../../../protocols/schema/array.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ArrayView } from '../../arrays/view.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Clock, Logger, Random } from '../../ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Propose } from '../propose.ts';
+import type { SubmitRequest } from '../requests.ts';
+import type { RunService } from '../run-service.ts';
+import type { Scheduler } from '../scheduler.ts';
+import type { Vault } from '../vault.ts';
+
+export interface ArrayDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly runs: Pick<RunService, 'submit' | 'validate'>;
+  readonly scheduler: Pick<Scheduler, 'queueRoom'>;
+  readonly vault: Pick<Vault, 'seal' | 'open'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export const unknownArray = (id: string): Answer<never> =>
+  fail({
+    code: 'NOT_FOUND',
+    message: `there is no array ${JSON.stringify(id)}, or it has expired; GET /arrays lists them`,
+  });
+
+export function findArray({ arrays }: Pick<Tables, 'arrays'>, id: string): Answer<ArrayView> {
+  const array = arrays.get(id);
+  return array === undefined ? unknownArray(id) : succeed(array);
+}
+
+/** The submission of one item, without the secrets. */
+export const submissionOf = (
+  { template, tenant, functionName, taskId }: ArraySpec,
+  parameters: string,
+): SubmitRequest => ({
+  ...template,
+  tenant,
+  functionName,
+  taskId,
+  parameters,
+  secrets: [],
+  idempotencyKey: null,
+});
+
+export const isPastDeadline = ({ template }: ArraySpec, nowMs: number): boolean =>
+  [template.startByMs, template.finishByMs].some((atMs) => atMs !== undefined && atMs <= nowMs);

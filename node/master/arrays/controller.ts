@@ -1,0 +1,132 @@
+/**
+ * Creates runs for pending items as the queue has room, cancels the runs of cancelled arrays, and deletes expired
+ * arrays. It keeps no state of its own, so a new master continues where the last one stopped.
+ */
+import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
+import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../arrays/view.ts';
+import { pause } from '../../pause.ts';
+import type { Cancel } from '../../ports.ts';
+import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
+import { expiresAtMs, releasable } from './limits.ts';
+
+const PERIOD_MS = 1000;
+/** Between two looks at a queue that had no room. */
+const REFILL_MS = 25;
+/** Proposals that share a commit. Small enough that heartbeats and other requests are served in between. */
+const CREATES_PER_STEP = 64;
+const CANCELS_PER_STEP = 500;
+const TRANSIENT: ReadonlySet<ApiFailure['code']> = new Set([
+  'QUEUE_FULL',
+  'NO_MASTER',
+  'UNAVAILABLE',
+  'DISK_FULL',
+]);
+
+export class ArrayController {
+  readonly #deps: ArrayDependencies;
+  #stops: Cancel[] = [];
+  #isBusy = false;
+  #isDue = false;
+  #hasPending = false;
+
+  constructor(dependencies: ArrayDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    const { clock, tables } = this.#deps;
+    this.#stops = [
+      clock.every(PERIOD_MS, () => void this.#wake(0)),
+      tables.onApplied(({ type }) => {
+        if (type.startsWith('array-')) void this.#wake(0);
+        else if (this.#hasPending) void this.#wake(REFILL_MS);
+      }),
+    ];
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  async #wake(delayMs: number): Promise<void> {
+    const { tables, clock, logger } = this.#deps;
+    this.#isDue = true;
+    if (this.#isBusy || tables.arrays.all().length === 0) return;
+    this.#isBusy = true;
+    try {
+      for (let waitMs = delayMs; this.#isDue && this.#stops.length > 0; ) {
+        await pause(clock, waitMs);
+        this.#isDue = false;
+        let progressed = false;
+        for (const array of tables.arrays.all())
+          if (this.#stops.length > 0 && (await this.#step(array))) progressed = true;
+        this.#hasPending = tables.arrays.all().some(({ items }) => items.counts.pending > 0);
+        this.#isDue ||= progressed;
+        waitMs = progressed ? 0 : REFILL_MS;
+      }
+    } catch (error) {
+      logger.error({ err: error }, 'arrays could not be advanced');
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /** Whether another step may achieve more right away. */
+  async #step(array: ArrayView): Promise<boolean> {
+    const { propose, clock } = this.#deps;
+    const atMs = clock.nowMs();
+    const state = stateOf(array);
+    if (state === 'running') return array.items.counts.pending > 0 && this.#release(array);
+    if (state === 'cancelling') {
+      // Queued runs go first: each would start as soon as a running one frees its place.
+      const indexes = array.items.find(
+        array.items.counts.queued > 0 ? ['queued'] : ['running'],
+        CANCELS_PER_STEP,
+      );
+      const outcomes = await Promise.all(
+        indexes.map((index) => propose({ type: 'run-cancel', runId: runIdOf(array, index), atMs })),
+      );
+      return outcomes.some((outcome) => outcome.ok && outcome.value.ok);
+    }
+    if (atMs > (expiresAtMs(array) ?? atMs))
+      await propose({ type: 'array-delete', arrayId: array.header.spec.id, atMs });
+    return false;
+  }
+
+  async #release(array: ArrayView): Promise<boolean> {
+    const { scheduler, vault, runs, clock, propose } = this.#deps;
+    const { spec } = array.header;
+    const reject = async (
+      indexes: number[] | null,
+      state: 'failed' | 'timed_out',
+      error: string,
+    ): Promise<boolean> =>
+      (await propose({ type: 'array-reject', arrayId: spec.id, indexes, state, error, atMs: clock.nowMs() }))
+        .ok;
+    if (isPastDeadline(spec, clock.nowMs()))
+      return reject(null, 'timed_out', 'the deadline passed before the item was queued');
+    const count = Math.min(
+      CREATES_PER_STEP,
+      releasable(array.items.counts, scheduler.queueRoom(spec.tenant)),
+    );
+    if (count === 0) return false;
+    const secrets = vault.open(`array ${spec.id}`, spec.secrets);
+    if (!secrets.ok) return secrets.error.code === 'DAMAGED' && reject(null, 'failed', secrets.error.message);
+    const refused: number[] = [];
+    let reason = '';
+    const created = await Promise.all(
+      array.items.find(['pending'], count).map(async (index) => {
+        const answer = await runs.submit({
+          ...submissionOf(spec, parametersOf(array, index)),
+          secrets: secrets.value,
+          item: { id: runIdOf(array, index), array: { id: spec.id, index } },
+        });
+        if (answer.ok || TRANSIENT.has(answer.error.code)) return answer.ok;
+        refused.push(index);
+        reason = answer.error.message;
+        return false;
+      }),
+    );
+    return refused.length > 0 ? reject(refused, 'failed', reason) : created.includes(true);
+  }
+}
