@@ -2,6 +2,7 @@
 
 /** By endpoint: what shows the same. */
 const COMMANDS: Readonly<Record<string, string>> = {
+  arrays: 'array list',
   cluster: 'members',
   'cluster/workers': 'members',
   'predictor/model': 'model',

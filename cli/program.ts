@@ -27,6 +27,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Register>>> = {
   benchmark: async () => (await import('./commands/benchmark.ts')).registerBenchmark,
   run: async () => (await import('./commands/run.ts')).registerRun,
   submit: async () => (await import('./commands/submit.ts')).registerSubmit,
+  array: async () => (await import('./commands/array.ts')).registerArray,
   schedule: async () => (await import('./commands/schedule.ts')).registerSchedule,
   webhook: async () => (await import('./commands/webhook.ts')).registerWebhook,
   runs: async () => (await import('./commands/runs.ts')).registerRuns,

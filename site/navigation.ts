@@ -42,6 +42,7 @@ export const NAVIGATION: readonly Group[] = [
     Deploying: 'docs/deploying.md',
     Functions: 'docs/functions.md',
     Handlers: 'docs/handlers.md',
+    Arrays: 'docs/arrays.md',
     Dependencies: 'docs/dependencies.md',
     Files: 'docs/files.md',
     Questions: 'docs/faq.md',

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Submission } from '../../client/index.ts';
 import {
   type ApiFlags,
@@ -14,17 +14,20 @@ import {
   withUrgencyOptions,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
+import { BATCH_FORMATS, type BatchFormat } from '../arrays/batch-text.ts';
+import { readBatch, readRange } from '../arrays/source.ts';
+import { submitArray } from '../arrays/submit.ts';
 import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { nodeNames } from '../lookup.ts';
-import { note, print, show, showProgress } from '../output.ts';
+import { note, show, showProgress } from '../output.ts';
 import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
 import { type DeliveryFlags, deliverProducts, outputDirOption } from '../run-products.ts';
 import { exitCodeOfRun, showResult } from '../run-result.ts';
 import { awaitRun, recoverable } from '../run-wait.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
-import { arrayOf, readBatch, submitBatch, writeSubmission } from '../submit-batch.ts';
+import { writeSubmission } from '../submit-batch.ts';
 
 /** A run that finishes this soon takes one request. The id of any other is printed before the wait continues. */
 const FIRST_WAIT_SECONDS = 1;
@@ -35,7 +38,11 @@ program gets it as written on standard input and, up to 100 KiB, in
 FSCHED_PARAMETERS. The input size is the field that the function names with
 --size-from, else the field input_size. Without either, the size is guessed (the
 length of the JSON) and the run gets an equal share of the cache, as does a
-function that was never benchmarked.`;
+function that was never benchmarked.
+
+--array and --batch create an array, which is accepted whole or not at all. Its
+id goes to standard error, and the run ids go to standard output as the queue
+takes the runs. See "fsched array --help".`;
 
 export function registerSubmit(program: Command): void {
   withUrgencyOptions(
@@ -45,11 +52,18 @@ export function registerSubmit(program: Command): void {
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
-    .option('--batch <file>', 'a run for each line, which is its PARAMETERS (-: standard input)')
+    .option(
+      '--batch <file>',
+      'a run for each JSON line, JSON array element, CSV row or input size (-: standard input)',
+    )
+    .addOption(
+      new Option('--batch-format <format>', 'do not detect the format of --batch').choices(BATCH_FORMATS),
+    )
     .option('--array <range>', 'a run for each number of FIRST-LAST[:STEP], as array_index in PARAMETERS')
+    .option('--detach', 'with --array or --batch: print only the array id, without waiting for the queue')
     .option('--wait <time>', 'wait this long for its end and show the result, such as 60s')
     .addOption(outputDirOption())
-    .option('--idempotency-key <key>', 'the same key again gets the same run')
+    .option('--idempotency-key <key>', 'the same key again gets the same run or array')
     .addHelpText('after', MORE)
     .action(submit);
 }
@@ -58,6 +72,8 @@ interface SubmitFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags, U
   readonly maxSlowdown?: number;
   readonly race?: true;
   readonly batch?: string;
+  readonly batchFormat?: BatchFormat;
+  readonly detach?: true;
   readonly array?: string;
   readonly wait?: string;
   readonly idempotencyKey?: string;
@@ -70,7 +86,10 @@ async function submit(name: string, written: string | undefined, flags: SubmitFl
       EXIT.USAGE,
       '--output-dir needs --wait; "fsched files get RUN" downloads outputs later',
     );
+  if (flags.batchFormat !== undefined && flags.batch === undefined)
+    throw new CliError(EXIT.USAGE, '--batch-format needs --batch');
   if ((flags.batch ?? flags.array) !== undefined) return submitAll(name, parameters, flags);
+  if (flags.detach) throw new CliError(EXIT.USAGE, '--detach needs --array or --batch');
   const own = await requestOf(name, flags);
   const waitSeconds = flagOf('--wait', flags.wait, durationSeconds);
   const request = {
@@ -119,17 +138,16 @@ const requestOf = async (name: string, flags: SubmitFlags): Promise<Submission> 
 
 async function submitAll(name: string, parameters: string | undefined, flags: SubmitFlags): Promise<void> {
   const { batch, array } = flags;
-  if (flags.wait !== undefined || flags.idempotencyKey !== undefined)
-    throw new CliError(EXIT.USAGE, '--batch and --array go without --wait and --idempotency-key');
+  if (flags.wait !== undefined)
+    throw new CliError(
+      EXIT.USAGE,
+      '--batch and --array go without --wait; use --detach, then "fsched array wait ID"',
+    );
   if (batch !== undefined && (parameters ?? array) !== undefined)
     throw new CliError(EXIT.USAGE, '--batch goes without PARAMETERS and --array');
-  const own = await requestOf(name, flags);
-  const inputs = batch === undefined ? arrayOf(array ?? '', parameters) : await readBatch(batch);
-  const runs = inputs.map((each) => writeSubmission(own, each));
-  const all: string[] = [];
-  for await (const ids of submitBatch(makeClient(flags), runs)) {
-    if (flags.json) all.push(...ids);
-    else print(ids);
-  }
-  if (flags.json) show(flags, { run_ids: all }, () => []);
+  if (batch === '-' && flags.secret?.some((secret) => secret.endsWith('=-')))
+    throw new CliError(EXIT.USAGE, '--batch and --secret cannot both read standard input');
+  const source =
+    batch === undefined ? readRange(array ?? '', parameters) : await readBatch(batch, flags.batchFormat);
+  await submitArray(await requestOf(name, flags), source, flags);
 }

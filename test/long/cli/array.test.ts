@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { urgencyOf } from '../../../cli/api-command.ts';
-import { arrayOf } from '../../../cli/submit-batch.ts';
+import { readRange } from '../../../cli/arrays/source.ts';
+
+const arrayOf = (range: string, parameters?: string) => readRange(range, parameters).items;
 
 test('each run of an array gets its number, beside the parameters as they were written', () => {
   assert.deepEqual(arrayOf('7-7'), ['{"array_index":7}']);

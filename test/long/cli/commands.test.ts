@@ -109,6 +109,7 @@ describe('usage', () => {
     'logs',
     'watch',
     'events',
+    'array',
     'cancel',
     'model',
     'model explain',
@@ -862,7 +863,7 @@ describe('other commands', () => {
     assert.equal((await fsched(['submit', 'sort', '{'], {})).exitCode, 2);
   });
 
-  test('submit --batch makes a run of each line, and waits while the queue is full', async () => {
+  test('without arrays, submit --batch makes a run of each line, and waits while the queue is full', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-batch-'));
     try {
       const file = join(folder, 'sizes.ndjson');
@@ -880,7 +881,13 @@ describe('other commands', () => {
           },
         ] as const;
       };
-      const { exitCode, stdout, seen } = await fsched(['submit', 'sort', '--batch', file], {
+      const noArrays = () => [404, { code: 'NOT_FOUND', message: 'there is nothing at /arrays' }] as const;
+      const {
+        exitCode,
+        stdout,
+        seen: [, ...seen],
+      } = await fsched(['submit', 'sort', '--batch', file], {
+        'POST /arrays': noArrays,
         'POST /runs/batch': answer,
       });
       assert.deepEqual([exitCode, stdout], [0, 'r1\nr2\n']);
@@ -893,10 +900,35 @@ describe('other commands', () => {
       );
       const keys = seen.map(({ headers }) => headers['idempotency-key']);
       assert.ok(keys[0] !== keys[1] && keys[1] === keys[2]);
-      await writeFile(file, '1\n{\n');
+      await writeFile(file, '1\n\n2\n3\n4\n');
+      const submitWith = (...answers: string[][]) =>
+        fsched(['submit', 'sort', '--batch', file], {
+          'POST /arrays': noArrays,
+          'POST /runs/batch': () =>
+            [
+              202,
+              {
+                runs: answers
+                  .shift()
+                  ?.map((each) =>
+                    each.startsWith('r') ? { run_id: each } : { code: each, message: 'refused' },
+                  ),
+              },
+            ] as const,
+        });
+      const gap = await submitWith(['r1', 'QUEUE_FULL', 'r3', 'r4'], ['r2']);
+      assert.equal(gap.stdout, 'r1\nr2\nr3\nr4\n');
+      assert.equal(
+        gap.seen.at(-1)?.body,
+        '{"runs":[{"function_name":"sort","parameters":{"input_size":2}}]}',
+      );
+      const refused = await submitWith(['r1', 'BAD_REQUEST', 'r3', 'r4']);
+      assert.deepEqual([refused.exitCode, refused.stdout], [1, 'r1\nr3\nr4\n']);
+      assert.match(refused.stderr, /line 3: refused; accepted 3 of 4: line 1, line 4 to line 5/);
+      await writeFile(file, '{}\n{\n');
       const bad = await fsched(['submit', 'sort', '--batch', file], {});
       assert.equal(bad.exitCode, 2);
-      assert.match(bad.stderr, /line 2 of .* is no JSON/);
+      assert.match(bad.stderr, /line 2 is not valid JSON/);
       assert.equal((await fsched(['submit', 'sort', '1', '--batch', file], {})).exitCode, 2);
     } finally {
       await rm(folder, { recursive: true });

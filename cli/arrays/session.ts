@@ -1,0 +1,94 @@
+/** Requests of a long command: they outlast a failover, and the user can interrupt between them. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiClient } from '../api-client.ts';
+import { type ApiFlags, makeClient } from '../api-command.ts';
+import { CliError, EXIT, type ExitCode } from '../exit-codes.ts';
+import { note } from '../output.ts';
+import { onInterrupt } from '../signals.ts';
+
+const RETRY_MS = 1000;
+const MAX_OUTAGE_MS = 60_000;
+
+export const hasExitCode = (error: unknown, ...codes: readonly ExitCode[]): error is CliError =>
+  error instanceof CliError && codes.includes(error.exitCode);
+
+/** The request was answered, and had no effect. */
+export const isRefusal = (error: unknown): error is CliError =>
+  hasExitCode(error, EXIT.REFUSED, EXIT.NOT_FOUND, EXIT.FAILED);
+
+/** The master runs an older release, or the cluster is in a rolling upgrade. */
+export const isUnsupported = (error: unknown): boolean =>
+  isRefusal(error) &&
+  (/^there is nothing at |^arrays need feature level/.test(error.message) ||
+    ('code' in error && error.code === 'METHOD_NOT_ALLOWED'));
+
+const neverConnected = ({ cause }: CliError): boolean =>
+  cause instanceof Error &&
+  'code' in cause &&
+  !['ECONNRESET', 'EPIPE', 'ETIMEDOUT'].includes(String(cause.code));
+
+export class Session {
+  readonly client: ApiClient;
+  #interrupt: CliError | null = null;
+  #hasConnected = false;
+  #isUnanswered = false;
+  #isOutputClosed = false;
+
+  constructor(flags: ApiFlags) {
+    this.client = makeClient({ timeout: '50s', ...flags });
+  }
+
+  /** Whether the last request may have taken effect without being confirmed. */
+  get isUnanswered(): boolean {
+    return this.#isUnanswered;
+  }
+
+  get isOutputClosed(): boolean {
+    return this.#isOutputClosed;
+  }
+
+  /** From now on a closed pipe does not end the process, and the first signal lets the current request finish. */
+  protect(): this {
+    process.stdout.removeAllListeners('error').on('error', (error: NodeJS.ErrnoException) => {
+      this.#isOutputClosed = true;
+      if (error.code === 'EPIPE') return;
+      note(`standard output is incomplete: ${error.message}`);
+      process.exitCode = EXIT.INTERNAL;
+    });
+    onInterrupt((signal) => {
+      this.#interrupt = new CliError(
+        signal === 'SIGTERM' ? EXIT.TERMINATED : EXIT.INTERRUPTED,
+        'interrupted',
+      );
+    });
+    return this;
+  }
+
+  /** @param request must be safe to repeat */
+  async ask<T>(request: (client: ApiClient) => Promise<T>): Promise<T> {
+    this.#isUnanswered = false;
+    for (let deadlineMs: number | undefined; ; await sleep(RETRY_MS)) {
+      if (this.#interrupt !== null) throw this.#interrupt;
+      try {
+        const answer = await request(this.client);
+        this.#hasConnected = true;
+        this.#isUnanswered = false;
+        return answer;
+      } catch (error) {
+        if (isRefusal(error)) throw error;
+        if (hasExitCode(error, EXIT.UNREACHABLE) && !this.#hasConnected && neverConnected(error)) throw error;
+        this.#hasConnected = this.#isUnanswered = true;
+        if (!hasExitCode(error, EXIT.NO_MASTER, EXIT.UNREACHABLE, EXIT.TIMED_OUT)) throw error;
+        if (deadlineMs === undefined) note(`retrying for up to a minute: ${error.message}`);
+        deadlineMs ??= performance.now() + MAX_OUTAGE_MS;
+        if (performance.now() > deadlineMs) throw error;
+      }
+    }
+  }
+}
+
+/** Adds to the message of an error, and keeps its exit code and API code. */
+export function withOutcome(error: unknown, outcome: string): unknown {
+  if (error instanceof Error) error.message += `; ${outcome}`;
+  return error;
+}

@@ -1,0 +1,64 @@
+/** Finds, awaits, cancels and describes arrays. */
+import type { ArrayStatus } from '../../client/index.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+import { onlyOne } from '../lookup.ts';
+import { drawProgress } from '../output.ts';
+import { hasExitCode, type Session } from './session.ts';
+
+/** Far below the timeout of a proxy, and short enough to show progress. */
+const POLL_SECONDS = 2;
+
+/** By its id, or by a prefix of the id of a recent array. */
+export async function findArray(session: Session, wanted: string): Promise<ArrayStatus> {
+  if (wanted === '') throw new CliError(EXIT.USAGE, 'the array id is empty');
+  try {
+    return await session.ask((client) => client.get('/arrays/{array_id}', { path: { array_id: wanted } }));
+  } catch (error) {
+    if (!hasExitCode(error, EXIT.NOT_FOUND)) throw error;
+    const { arrays } = await session.ask((client) => client.get('/arrays', { query: { limit: 1000 } }));
+    const found = onlyOne(
+      'arrays',
+      wanted,
+      arrays.filter(({ array_id: id }) => id.startsWith(wanted)),
+    );
+    if (found === null) throw error;
+    return found;
+  }
+}
+
+/** The status once the array has finished, or after `limitMs`. */
+export async function awaitArray(
+  session: Session,
+  start: ArrayStatus,
+  limitMs = Number.POSITIVE_INFINITY,
+): Promise<ArrayStatus> {
+  const deadlineMs = performance.now() + limitMs;
+  const path = { array_id: start.array_id };
+  const draw = drawProgress();
+  let array = start;
+  try {
+    while (array.finished_at === null && performance.now() < deadlineMs) {
+      draw([describeCounts(array)]);
+      const wait = Math.min(POLL_SECONDS, Math.max(0, Math.ceil(deadlineMs - performance.now())) / 1000);
+      array = await session.ask((client) => client.get('/arrays/{array_id}', { path, query: { wait } }));
+    }
+    return array;
+  } finally {
+    draw([]);
+  }
+}
+
+export async function cancelArray(session: Session, { array_id }: ArrayStatus): Promise<ArrayStatus> {
+  return awaitArray(
+    session,
+    await session.ask((client) => client.post('/arrays/{array_id}/cancel', { path: { array_id } })),
+  );
+}
+
+export const describeCounts = ({ counts }: ArrayStatus): string =>
+  Object.entries(counts)
+    .flatMap(([state, count]) => (count === 0 ? [] : `${count} ${state.replace('_', ' ')}`))
+    .join(', ');
+
+export const summarize = (array: ArrayStatus): string =>
+  `array ${array.array_id} ${array.state}: ${describeCounts(array)}`;

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type BatchFormat, parseBatch } from '../../../cli/arrays/batch-text.ts';
+
+function read(text: string, name = 'batch', format?: BatchFormat) {
+  const batch = parseBatch(text, name, format);
+  if (!batch.ok) throw new Error(batch.error);
+  return batch.value;
+}
+const parameters = (...args: Parameters<typeof read>) => read(...args).items.map((item) => item.parameters);
+
+test('every way to write two sizes gives the same items', () => {
+  for (const text of [
+    '{"input_size":1000}\r\n\r\n{"input_size":250000}',
+    '[{"input_size":1000},{"input_size":250000}]\n',
+    '[\n 1000,\n 250000\n]',
+    '1000\n250000\n',
+    '1e3\r250_000',
+    '"input_size"\n1000\n250000\n',
+    '"input_size"\n"1000"\n"250000"\n',
+    'My sizes\n\nInput Size\n1000\n250000',
+    ',input_size\n0,1000.0\n1,250000.0',
+  ])
+    assert.deepEqual(parameters(text), ['{"input_size":1000}', '{"input_size":250000}'], text);
+});
+
+test('JSON values are passed on as written', () => {
+  for (const lines of [
+    ['[1, 2]', '[3]'],
+    ['"a.png"', '"b.png"'],
+    ['{"id": 9007199254740993}', 'null'],
+  ])
+    assert.deepEqual(parameters(lines.join('\n')), lines);
+  assert.deepEqual(parameters('[1, 2]', '-', 'jsonl'), ['[1, 2]']);
+  assert.deepEqual(parameters('[1.0, 2]', '-', 'json'), ['1.0', '2']);
+});
+
+test('a CSV column has one type, and no digits are lost', () => {
+  assert.deepEqual(
+    parameters('id;zip;rate;on;name\n9007199254740993;01067;1,5;TRUE;"Müller; A"\n2;10115;;false;7'),
+    [
+      '{"id":9007199254740993,"zip":"01067","rate":1.5,"on":true,"name":"Müller; A"}',
+      '{"id":2,"zip":"10115","rate":null,"on":false,"name":"7"}',
+    ],
+  );
+});
+
+test('items know their line in the file', () => {
+  for (const text of ['\n{}\n\n{}', '[\n{},\n\n{}]', 'input_size\r\n1\r\n\r\n2'])
+    assert.deepEqual(
+      read(text).items.map(({ line }) => line),
+      [2, 4],
+      text,
+    );
+});
+
+test('ambiguous files are refused with the cause', () => {
+  for (const [text, message, name] of [
+    ['1\n\n5.000', /line 3: "5.000" is ambiguous/],
+    ['input_size,rate\n5.000,0.5', /line 2, column input_size: "5.000" is ambiguous/],
+    ['0.5\n1', /line 1: "0.5" is not an input size/],
+    ['{}\n7', /line 2 has a bare number/],
+    ["{}\n\n{'a': 1}", /line 3 is not valid JSON.*double quotes/],
+    ['{"function_name":"f","parameters":{}}', /line 1 has a REST request/],
+    ['alice\nbob', /--batch-format csv/],
+    ['1000,a\n2000,b', /add a header row/],
+    ['100,200\n300,400', /add a header row/, 'pairs.csv'],
+    ['input_size,name\n1', /line 2: expected 2 cells/],
+    ['n\n1\nn/a\n3', /line 3, column n: "n\/a" is not a number/, 'a.csv'],
+    ['// sizes\n[{"n":1}]', /remove the comments/],
+    ['[]', /no items/],
+    [' \n', /no items/],
+  ] as const)
+    assert.throws(() => read(text, name), message, text);
+  assert.match(read('{"inputSize":5}').notes.join(), /line 1: "inputSize" sets the input size only if/);
+});
