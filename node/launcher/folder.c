@@ -13,9 +13,20 @@
 /* More than these files the daemon removes, with the rights of their owner. */
 #define FEW 64
 
+static void create_entry(int folder, const char *name, const char *content, const char *user) {
+  int is_directory = *name != 0 && name[strlen(name) - 1] == '/';
+  if (is_directory) MUST(mkdirat(folder, name, 0700));
+  int fd = openat(folder, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
+  MUST(fd);
+  for (ssize_t written; *content != 0; content += written) MUST(written = write(fd, content, strlen(content)));
+  MUST(give(fd, user));
+  close(fd);
+}
+
 /* Puts the program's file into the directory, which is the daemon's until then, and gives both to the program. */
 void furnish(const struct order *order, int folder) {
   MUST(folder);
+  for (char **entry = order->entries; entry[0] != NULL && entry[1] != NULL; entry += 2) create_entry(folder, entry[0], entry[1], order->user);
   struct stat found;
   int from = open(order->file, O_RDONLY | O_CLOEXEC);
   MUST(from);

@@ -12,6 +12,9 @@ export interface View {
   readonly own: readonly string[];
 }
 
+/** A path relative to the run directory, and the content of the file. Null makes it a directory. */
+export type DirectoryEntry = readonly [name: string, content: string | null];
+
 /** One program to start. It has these arguments, this environment and these descriptors, and no others. */
 export interface ProgramOrder {
   /** The first is the absolute path of the program. */
@@ -23,6 +26,8 @@ export interface ProgramOrder {
   readonly cwd?: string;
   /** What is copied there, to be the program's own with the directory; null: both are already. */
   readonly file: { readonly source: string; readonly name: string } | null;
+  /** Created in order before `file` is copied, and only then. */
+  readonly entries?: readonly DirectoryEntry[];
   /** Whether the directory goes when nothing of the program is alive. */
   readonly isRemoved: boolean;
   /** Read from its standard input; null: nothing. */
@@ -146,6 +151,10 @@ export function startFrames(id: number, order: ProgramOrder): Buffer {
     item('d', order.directory),
     ...(order.cwd === undefined ? [] : [item('D', order.cwd)]),
     ...(file === null ? [] : [item('t', file.source), item('n', file.name)]),
+    ...(order.entries ?? []).flatMap(([name, text]) => [
+      item('E', text === null ? `${name}/` : name),
+      item('E', text ?? ''),
+    ]),
     ...(order.countsFile === null ? [] : [item('m', order.countsFile)]),
     ...(order.isRemoved ? [item('r', '')] : []),
     item('o', String(order.outputLimitBytes)),

@@ -230,6 +230,7 @@ _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid) {
   note.minor_faults = use.ru_minflt - before.ru_minflt;
   note.peak_bytes = use.ru_maxrss * 1024LL;
   note.is_contained = (char)end_everything();
+  if (note.is_contained && order->is_removed != NULL) detach_scratch(order, namespaces);
   note.is_emptied = (char)(note.is_contained && order->is_removed != NULL && empty_folder(folder));
   note.is_unused = (char)(note.is_contained && is_network_unused());
   tell(note);

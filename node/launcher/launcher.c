@@ -270,6 +270,7 @@ static int read_order(struct order *order, char *frame, char *end) {
       .arguments = items_of('a', frame, end),
       .environment = items_of('e', frame, end),
       .view = items_of('v', frame, end),
+      .entries = items_of('E', frame, end),
       .stage = -1,
       .network = -1,
       .directory = item_of('d', frame, end),
@@ -291,7 +292,7 @@ static int read_order(struct order *order, char *frame, char *end) {
   char *filter = next_item('f', &frame, end, &length);
   if (filter != NULL) order->filter = (struct sock_fprog){(unsigned short)(length / sizeof(struct sock_filter)), (struct sock_filter *)(void *)filter};
   if (order->file != NULL && order->name == NULL) return 0;
-  return order->view != NULL && order->arguments[0] != NULL && order->directory != NULL;
+  return order->view != NULL && order->entries != NULL && order->arguments[0] != NULL && order->directory != NULL;
 }
 
 static int namespaces_of(char *const *view) {

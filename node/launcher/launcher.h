@@ -53,6 +53,7 @@ struct order {
   char *directory;
   char *cwd;         /* its working directory, if that is not `directory` itself */
   char *file, *name; /* its file, and what that is called in the directory, where it isn't yet */
+  char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
   char *counts;      /* a file that is made, and that it can write to by its descriptor REQUEST alone */
   char *is_removed;  /* the directory, at the end */
   char *group;   /* path of its cgroup.procs */
@@ -70,6 +71,7 @@ _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid);
 /* view.c: what a program sees of the machine, once the keeper has its namespaces. */
 void map_user(uid_t uid, gid_t gid);
 void isolate(const struct order *order, int namespaces);
+void detach_scratch(const struct order *order, int namespaces);
 void build_root(char *const *view);
 extern int is_stage;
 int has_word(char *const *words, const char *word);

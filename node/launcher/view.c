@@ -253,3 +253,13 @@ void isolate(const struct order *order, int namespaces) {
   else build_root(order->view);
   umask(mask);
 }
+
+/* If the run directory is below /tmp, the run's own /tmp contains mount points, which cannot be removed while in use. */
+void detach_scratch(const struct order *order, int namespaces) {
+  if (!(namespaces & CLONE_NEWNS) && order->stage < 0) return;
+  for (char *const *word = order->view; *word != NULL; word++) {
+    if (!is(word, "--bind", 2)) continue;
+    size_t length = strlen(word[2]);
+    if (strncmp(order->directory, word[2], length) == 0 && order->directory[length] == '/') umount2(word[2], MNT_DETACH | UMOUNT_NOFOLLOW);
+  }
+}

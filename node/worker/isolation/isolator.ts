@@ -2,9 +2,10 @@
 
 import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
+import { relative } from 'node:path';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Isolation } from '../../../protocols/schema/run.ts';
-import type { ProgramOrder, View } from '../../launcher/frames.ts';
+import type { ProgramOrder } from '../../launcher/frames.ts';
 import type { NativeLauncher } from '../../launcher/native-launcher.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
 import { orNull } from '../../or-null.ts';
@@ -19,7 +20,7 @@ import { reach } from './reach.ts';
 import type { RunCgroup } from './run-cgroup.ts';
 import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
-import { type Sandbox, SHOWN_SECRETS } from './sandbox.ts';
+import { type Sandbox, type SandboxView, SHOWN_SECRETS } from './sandbox.ts';
 import type { IsolationOptions, LentUser, RunAccess, RunUser } from './types.ts';
 import { UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
@@ -126,17 +127,23 @@ export class Isolator implements AsyncDisposable {
     words: readonly [string, ...string[]],
     access: RunAccess = {},
   ): Promise<
-    Pick<ProgramOrder, 'words' | 'directory' | 'cwd' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>
+    Pick<
+      ProgramOrder,
+      'words' | 'directory' | 'cwd' | 'entries' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'
+    >
   > {
     const { sandbox } = this.#parts;
+    const view = await this.#view(lent, directory, words[0], access);
+    const parents = (view?.mountParents ?? []).map((path) => [relative(directory, path), null] as const);
     return {
+      ...(access.pending !== undefined && { entries: [...access.pending, ...parents] }),
       words,
       directory,
       cwd: access.cwd ?? directory,
       cpus,
       user: this.ownerOf(lent),
       limits: await this.#limits(lent, access),
-      view: await this.#view(lent, directory, words[0], access),
+      view,
       filter: sandbox?.filter ?? null,
     };
   }
@@ -243,8 +250,14 @@ export class Isolator implements AsyncDisposable {
     await this.#parts.cgroups?.close();
   }
 
-  async #view(lent: LentUser, directory: string, program: string, access: RunAccess): Promise<View | null> {
+  async #view(
+    lent: LentUser,
+    directory: string,
+    program: string,
+    access: RunAccess,
+  ): Promise<SandboxView | null> {
     const view = this.#parts.sandbox?.view(directory, program, access) ?? null;
+    if (access.pending !== undefined) return view;
     // Only the daemon can reach the run directory until the sandbox exists.
     for (const parent of view?.mountParents ?? []) {
       await mkdir(parent);

@@ -1,5 +1,6 @@
 /** What keeps a program from the machine, from the daemon and from other programs. */
 
+import type { DirectoryEntry } from '../../launcher/frames.ts';
 import type { UidRange } from './uid-range.ts';
 
 /** A user of this machine, by number since names are looked up by programs that differ. */
@@ -60,6 +61,8 @@ export interface RunAccess {
   scratch?: Readonly<Record<string, string>>;
   /** Files that it sees in place of the node's, by path. */
   replaced?: Readonly<Record<string, string>>;
+  /** The layout of the run directory, if the native launcher has to create it. */
+  pending?: readonly DirectoryEntry[];
   /** Unpacked bundles, mounted read-only at MOUNT_POINTS. */
   bundles?: Partial<Record<BundleKind, string>>;
   /** Paths of the node that it can read. Never chosen by a tenant. */

@@ -158,7 +158,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     await using worker = await bench(range, { instrument });
     const place = `/tmp/fsched-moved-${range.first}`;
     try {
-      const report = await worker.run(`mv .fsched-cachegrind ${place} && ls -d ${place}`, {
+      const report = await worker.run(`mv ../.fsched-cachegrind ${place} && ls -d ${place}`, {
         ...shell,
         measure,
       });

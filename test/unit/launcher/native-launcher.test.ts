@@ -133,7 +133,7 @@ describe('the launcher', () => {
     assert.equal(file, `${uid} 700 100000`);
     assert.deepEqual([tidy.ending?.isRemoved, existsSync(tidy.directory)], [true, false]);
     const deep = await leave('mkdir -p a/b');
-    assert.deepEqual([deep.ending?.isRemoved, existsSync(join(deep.directory, 'a/b'))], [false, true]);
+    assert.deepEqual([deep.ending?.isRemoved, existsSync(deep.directory)], [true, false]);
     const many = await leave('for i in $(seq 200); do : >$i; done');
     assert.equal(many.ending?.isRemoved, false);
     const taken = await start(launcher, { directory: root, file: { source, name: 'source' } });

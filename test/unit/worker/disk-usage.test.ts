@@ -1,6 +1,7 @@
 /** What runs keep on disk, counted whatever they do to hide it. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -132,4 +133,16 @@ describe('what a run keeps on disk', {
     const people = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
     assert.equal((await measureShared('/proc', people, bounds))?.get('r-1')?.isWhole, false);
   });
+});
+
+test('concurrent counts let the event loop turn between two spawns', async (t) => {
+  const events: string[] = [];
+  const onSpawn = (): void => {
+    events.push('spawn');
+    setImmediate(() => events.push('turn'));
+  };
+  subscribe('child_process', onSpawn);
+  t.after(() => unsubscribe('child_process', onSpawn));
+  await Promise.all([1, 2, 3].map(() => measureTree(import.meta.dirname, '.', { files: 1, ms: 60_000 })));
+  assert.deepEqual(events.slice(0, 5), ['spawn', 'turn', 'spawn', 'turn', 'spawn']);
 });
