@@ -95,7 +95,7 @@ export type Answer =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
 
 /** Both ends must have the same. */
-export const VERSION = 6;
+export const VERSION = 7;
 
 const STEPS = {
   f: 'fork',

@@ -32,7 +32,7 @@
 #include <unistd.h>
 
 /* Both ends must have the same. */
-#define VERSION 6
+#define VERSION 7
 #define MAX_FRAME (4 << 20)
 #define MAX_WORDS 65536
 /* At those that are about to end. */
