@@ -19,11 +19,14 @@ export async function deliverProducts(
   client: ApiClient,
   result: Result,
   { json, outputDir }: DeliveryFlags,
+  logs: NodeJS.WriteStream = process.stdout,
 ): Promise<void> {
   const { id, value, files = [] } = result;
   if (value !== undefined && !json) {
     // Parsing the result has rounded any integer above 2^53, so print the stored text.
     const text = await client.text('/runs/{run_id}/value', { path: { run_id: id } });
+    // Truncated logs end in the middle of a line.
+    if (result.stdout !== '' && !result.stdout.endsWith('\n')) logs.write('\n');
     process.stdout.write(`${process.stdout.isTTY ? printableJson(text) : text}\n`);
   }
   if (outputDir !== undefined) {

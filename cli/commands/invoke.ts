@@ -76,5 +76,5 @@ async function invoke(name: string, written: string | undefined, flags: InvokeFl
   if (run.result === null) return;
   if (!flags.json && run === first) showResult(run.result, run.mode, nameOf, stdout);
   else if (!flags.json) noteEnd(run.result, run.mode, nameOf);
-  await deliverProducts(client, run.result, flags);
+  await deliverProducts(client, run.result, flags, stdout);
 }

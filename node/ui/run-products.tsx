@@ -1,9 +1,8 @@
 /** A run's return value, exception and output files. */
-import { useMemo, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { OutputFile, Result } from '../../client/index.ts';
 import { printable, printableLines } from '../../protocols/schema/text.ts';
 import { formatBytes } from '../format.ts';
-import { memberSource } from '../json-source.ts';
 import { fsched, wordsOf } from './api.ts';
 import { useTold } from './use-told.ts';
 
@@ -36,11 +35,10 @@ export function RunProducts({ id, result }: { readonly id: string; readonly resu
 /** Read as text, because parsing would round large integers. */
 function ReturnValue({ id }: { readonly id: string }) {
   const params = { path: { run_id: id } };
-  const { value: json, trouble } = useTold(
-    (signal) => fsched.GET('/runs/{run_id}', { params, signal, parseAs: 'text' }),
+  const { value: text, trouble } = useTold(
+    (signal) => fsched.GET('/runs/{run_id}/value', { params, signal, parseAs: 'text' }),
     [id],
   );
-  const text = useMemo(() => json && memberSource(memberSource(json, 'result') ?? '{}', 'value'), [json]);
   if (text === null) return trouble === null ? null : <p class="refusal">{trouble}</p>;
   return <TextBlock title="Return value" text={text} />;
 }
