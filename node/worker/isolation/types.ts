@@ -68,8 +68,6 @@ export interface RunAccess {
   /** Paths of the node that it can read. Never chosen by a tenant. */
   readOnly?: readonly string[];
   network?: boolean;
-  /** Memory that is reserved for it. */
-  memoryBytes?: number | undefined;
   /** Raises the node's limit on the size of one file. */
   fileBytes?: number;
   /** Raises the node's limit on open files. */

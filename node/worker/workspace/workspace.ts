@@ -144,5 +144,5 @@ const emptyPlan = ({ order, cwd }: RunContext): Plan => ({
   file: null,
   bytes: 0,
   allowance: { bytes: 0, files: 0 },
-  access: { cwd, memoryBytes: order.memoryBytes },
+  access: { cwd },
 });

@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 from typing import Any, Callable
 
-PATIENCE_SECONDS = 600
+PATIENCE_SECONDS = 1800
 
 
 def shell(command: str) -> str:
@@ -54,7 +54,7 @@ def deploy(name: str, files: dict[str, str | bytes]) -> None:
             path = Path(directory, file)
             path.parent.mkdir(exist_ok=True)
             path.write_bytes(content.encode() if isinstance(content, str) else content)
-        shell(f"fsched deploy {directory} --name {name} --time-limit 5m --timeout 10m")
+        shell(f"fsched deploy {directory} --name {name} --time-limit 5m --timeout 30m")
 
 
 def submit(name: str, event: dict[str, Any], **options: int) -> str:

@@ -109,6 +109,12 @@ class Service(unittest.TestCase):
         self.assertRegex(messages[0], "^Starting fsched")
         self.assertIn("programs are isolated", messages)
 
+    def test_unprivileged_service(self) -> None:
+        shell("systemctl stop fsched && chown -R nobody: /var/lib/fsched")
+        shell("systemd-run --uid nobody --property Delegate=yes fsched start --config /etc/fsched/config.json")
+        wait_until("the node", is_healthy)
+        self.assert_memory_is_limited()
+
 
 if __name__ == "__main__":
     unittest.main()
