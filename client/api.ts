@@ -1442,6 +1442,31 @@ export type RunDetail = {
     beaten_node: string | null;
   } | null;
   rival_of: string | null;
+  /** Attempts after which it was queued again, oldest first. Absent if there are none. */
+  earlier_attempts?: Array<{
+    /** Its output is at /runs/{run_id}/attempts/{attempt}/output. */
+    attempt: number;
+    node: string;
+    /** `lost` if its node stopped, died or could not start it. */
+    state: "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
+    error: string | null;
+    started_at: string | null;
+    finished_at: string;
+    exit_status: number | null;
+    signal: string | null;
+    execution_seconds: number | null;
+    stdout_truncated: boolean;
+    stderr_truncated: boolean;
+    /** The exception that a handler raised. */
+    exception?: {
+      /** Exception class. */
+      type: string;
+      /** Exception message. */
+      message: string;
+      /** Stack trace, as the runtime prints it. */
+      stack: string;
+    } | undefined;
+  }> | undefined;
   result: Result | null;
 };
 
@@ -1780,6 +1805,15 @@ export type Tenant = {
   /** Where ways are scarce it gets them in the ratio of the weights of those who want some. */
   weight: number;
   limits: TenantLimits;
+  /** An absent setting comes from the parent tenant, or else from the options of the master. */
+  retention?: {
+    /** How many finished runs are kept. */
+    runs?: number | undefined;
+    /** For how long after they finish. */
+    seconds?: number | undefined;
+    /** Of their records, logs and return values. */
+    bytes?: number | undefined;
+  } | undefined;
   /** Its runs that have their place, with those of its parts; so is all that follows. */
   running: number;
   /** That these hold. */
@@ -1810,6 +1844,15 @@ export type TenantList = {
 export type TenantRequest = {
   /** Where ways are scarce it gets them in the ratio of the weights of those who want some. */
   weight?: number | undefined;
+  /** An absent setting comes from the parent tenant, or else from the options of the master. */
+  retention?: {
+    /** How many finished runs are kept. */
+    runs?: number | undefined;
+    /** For how long after they finish. */
+    seconds?: number | undefined;
+    /** Of their records, logs and return values. */
+    bytes?: number | undefined;
+  } | undefined;
   limits?: {
     runs?: number | null | undefined;
     ways?: number | null | undefined;
@@ -2232,7 +2275,7 @@ export type Paths = {
             "application/json": StillWaiting;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/controller/task/benchmark": {
@@ -2265,7 +2308,7 @@ export type Paths = {
             "application/json": StillWaiting;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/submit": {
@@ -2297,7 +2340,7 @@ export type Paths = {
             "application/json": AcceptedRun;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/runs/batch": {
@@ -2401,7 +2444,7 @@ export type Paths = {
             "application/json": InvokeFailure;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs": {
@@ -2442,7 +2485,7 @@ export type Paths = {
             "application/json": RunDetail;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Cancel a run. A run that waits is taken from the queue; one that runs is killed. */
     delete: {
@@ -2458,7 +2501,7 @@ export type Paths = {
             "application/json": RunDetail;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/output": {
@@ -2482,7 +2525,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/cancel": {
@@ -2769,7 +2812,7 @@ export type Paths = {
             "application/json": ReturnValue;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/files/{name}": {
@@ -2789,7 +2832,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/files": {
@@ -2807,7 +2850,30 @@ export type Paths = {
             "application/json": Message;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/runs/{run_id}/attempts/{attempt}/output": {
+    /** Get the output of a finished attempt. Attempts count from 1. The run lists their outcomes in `earlier_attempts`. */
+    get: {
+      parameters: {
+        path: {
+          /** Id of the run. */
+          run_id: string;
+          attempt: string;
+        };
+        query?: {
+          /** stdout when absent. */
+          stream?: "stdout" | "stderr" | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/octet-stream": string;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/events": {

@@ -45,6 +45,7 @@ export const NAVIGATION: readonly Group[] = [
     Arrays: 'docs/arrays.md',
     Dependencies: 'docs/dependencies.md',
     Files: 'docs/files.md',
+    Results: 'docs/results.md',
     Questions: 'docs/faq.md',
     'Beside others': 'docs/comparison.md',
   }),

@@ -60,7 +60,10 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
 }
 
 /** What a cluster that is made of the backup won't have, or can't open. */
-export const describeGaps = ({ withoutFile, withSecrets }: BackupSummary): readonly string[] => [
+export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSummary): readonly string[] => [
+  ...(missingRuns
+    ? [`missing   ${missingRuns} archived runs that no reachable node had: back up with all voters running`]
+    : []),
   ...(withoutFile.length > 0 ? [`no file   ${withoutFile.join(', ')}: upload them again`] : []),
   ...(withSecrets.length > 0
     ? [`sealed    secrets of ${withSecrets.join(', ')}; their "cluster-key" is not in it`]

@@ -3,7 +3,8 @@ import type { Command } from 'commander';
 import type { Paths } from '../../client/index.ts';
 import { FRAMES_TYPE, OutputReader } from '../../node/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
-import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
+import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { printAttemptOutput } from '../attempts.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { findRun } from '../lookup.ts';
 import { passOn } from '../output.ts';
@@ -23,6 +24,7 @@ export function registerLogs(program: Command): void {
   withApiOptions(program.command('logs <run>'), { patient: true })
     .description('the output of a run, followed until the run is over')
     .option('--stderr', 'its standard error instead of its standard output')
+    .option('--attempt <n>', 'the output of this finished attempt, counted from 1')
     .option('-f, --follow', 'until the run is over', true)
     .option('--no-follow', 'only what there is now')
     .addHelpText('after', MORE)
@@ -31,13 +33,17 @@ export function registerLogs(program: Command): void {
 
 interface LogsFlags extends ApiFlags {
   readonly stderr?: boolean;
+  readonly attempt?: string;
   readonly follow: boolean;
 }
 
 async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
   const client = makeClient(flags);
-  const { run_id: id } = await findRun(client, wanted);
+  const found = await findRun(client, wanted);
+  const { run_id: id } = found;
   const stream = flags.stderr ? 'stderr' : 'stdout';
+  if (flags.attempt !== undefined)
+    return printAttemptOutput(client, found, wholeNumber('--attempt', flags.attempt), stream);
   await copyOutput(client, id, { stream, follow: flags.follow });
   const run = await findRun(client, id);
   noteTruncated(run.result, stream);

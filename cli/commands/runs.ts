@@ -3,6 +3,7 @@ import type { Result, Run, RunDetail } from '../../client/index.ts';
 import { describeRace } from '../../node/rest/race-words.ts';
 import { describeReceipt } from '../../node/rest/receipt-words.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
+import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
 import { findRun, findTask, nodeNames, pageOfRuns, tellMore } from '../lookup.ts';
@@ -84,6 +85,7 @@ function describe(run: RunDetail): readonly Pair[] {
     ...(run.node_reason ? [['why there', run.node_reason] as const] : []),
     ['ways', describeWays(run)],
     ['attempts', String(run.attempts)],
+    ...describeAttempts(run),
     ...(run.waits === null ? [] : [['waits', describeWait(run.waits)] as const]),
     ...(run.waits?.turn_in_seconds
       ? [['its turn', `in about ${formatSeconds(run.waits.turn_in_seconds)}`] as const]

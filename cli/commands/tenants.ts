@@ -3,6 +3,7 @@ import type { Tenant, TenantLimits, TenantRequest } from '../../client/index.ts'
 import { type ApiFlags, makeClient, sizeBytes, wholeNumber, withApiOptions } from '../api-command.ts';
 import { formatBytes } from '../format.ts';
 import { show } from '../output.ts';
+import { describeRetention, type RetentionFlags, retentionOf, withRetentionOptions } from '../retention.ts';
 import { type Column, formatTable } from '../table.ts';
 
 const MORE = `
@@ -19,7 +20,7 @@ export function registerTenants(program: Command): void {
   withApiOptions(tenants.command('list'))
     .description('the same')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
-  withApiOptions(tenants.command('set <name>'))
+  withRetentionOptions(withApiOptions(tenants.command('set <name>')))
     .description('make a tenant, or change what is named of one')
     .option('--weight <n>', 'its part of scarce ways, relative to others (1 for a new one)')
     .option('--runs <limit>', 'at most so many runs at the same time')
@@ -33,7 +34,7 @@ export function registerTenants(program: Command): void {
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
-interface SetFlags extends ApiFlags {
+interface SetFlags extends ApiFlags, RetentionFlags {
   readonly weight?: string;
   readonly runs?: string;
   readonly ways?: string;
@@ -67,7 +68,10 @@ export const TENANT_COLUMNS: readonly Column<Tenant>[] = [
 
 async function list(flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).get('/tenants');
-  show(flags, answer, ({ tenants }) => formatTable(tenants, TENANT_COLUMNS));
+  show(flags, answer, ({ tenants }) => [
+    ...formatTable(tenants, TENANT_COLUMNS),
+    ...tenants.flatMap(describeRetention),
+  ]);
 }
 
 async function set(name: string, flags: SetFlags): Promise<void> {
@@ -76,6 +80,7 @@ async function set(name: string, flags: SetFlags): Promise<void> {
   const known = tenants.find((tenant) => tenant.name === name);
   const body: TenantRequest = {
     weight: flags.weight === undefined ? (known?.weight ?? 1) : wholeNumber('--weight', flags.weight),
+    ...retentionOf(flags, known?.retention),
     limits: {
       ...known?.limits,
       ...limit('runs', '--runs', flags.runs),
@@ -86,7 +91,7 @@ async function set(name: string, flags: SetFlags): Promise<void> {
     },
   };
   const made = await client.put('/tenants/{name}', { path: { name }, body });
-  show(flags, made, (tenant) => formatTable([tenant], TENANT_COLUMNS));
+  show(flags, made, (tenant) => [...formatTable([tenant], TENANT_COLUMNS), ...describeRetention(tenant)]);
 }
 
 function limit(

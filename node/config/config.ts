@@ -72,10 +72,14 @@ export interface NodeConfig {
   readonly buildTimeLimitMs: number;
   /** Longest queue of runs. @default 1024 */
   readonly queueLimit: number;
-  /** Of runs that are over, this many are kept; null: as many as there is room for. @default null */
+  /** Finished runs that are kept per tenant; null: DEFAULT_KEPT_RUNS. @default null */
   readonly keepRuns: number | null;
   /** And for so long, ms; null: as long as there is room. @default null */
   readonly keepRunsFor: number | null;
+  /** Their records, logs and return values per tenant; null: no limit. @default 10 GiB */
+  readonly keepRunsBytes: number | null;
+  /** Older finished runs are archived on disk. @default 2000 */
+  readonly runsInMemory: number;
   /** Time limit of a run that asks for none. @default 60000 */
   readonly timeLimitMs: number;
   /** How long a node that is stopped waits for its runs. @default 30000 */
@@ -194,6 +198,8 @@ export const FIXED_DEFAULTS = {
   queueLimit: 1024,
   keepRuns: null,
   keepRunsFor: null,
+  keepRunsBytes: 10 * 1024 ** 3,
+  runsInMemory: 2000,
   timeLimitMs: 60_000,
   drainTimeout: 30_000,
   outputLimitBytes: 1024 * 1024,

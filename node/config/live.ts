@@ -10,6 +10,8 @@ export const LIVE_OPTIONS = [
   'queueLimit',
   'keepRuns',
   'keepRunsFor',
+  'keepRunsBytes',
+  'runsInMemory',
   'timeLimitMs',
   'drainTimeout',
   'memoryLimit',

@@ -2,6 +2,8 @@
  * Every option of a node, once: the key in `NodeConfig` and in the file; the flag (`--data-dir`) and the
  * environment variable (`FSCHED_DATA_DIR`) follow from the key. The CLI makes its help from this table.
  */
+
+import { DEFAULT_KEPT_RUNS } from '../../protocols/schema/archive.ts';
 import { isValid } from '../../protocols/schema/check.ts';
 import {
   LOG_LEVELS,
@@ -12,7 +14,6 @@ import {
   NodeLabel,
 } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { MAX_KEPT_RUNS } from '../../protocols/schema/run.ts';
 import { formatHostPort, isHost, parseAnnounced, parseHostPort, parseListen } from '../addresses.ts';
 import { parseNetwork } from '../dial-rules.ts';
 import { BALLAST_BYTES } from '../disk/ballast.ts';
@@ -343,9 +344,9 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'keepRuns',
     'N',
-    'how many runs that are over stay listed, with their outputs',
-    parseCount(1, MAX_KEPT_RUNS),
-    { default: String(MAX_KEPT_RUNS) },
+    'finished runs to keep per tenant, with their outputs',
+    parseCount(1, 10 * DEFAULT_KEPT_RUNS),
+    { default: String(DEFAULT_KEPT_RUNS) },
   ),
   option(
     'keepRunsFor',
@@ -353,6 +354,19 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     'and for how long, such as 30d, or none: as long as there is room',
     parseOrNone(parseDuration(60_000, 10 * 365 * 86_400_000)),
     { default: 'none' },
+  ),
+  option(
+    'keepRunsBytes',
+    'SIZE',
+    'records, logs and return values to keep per tenant, or none',
+    parseOrNone(parseSize(1024 ** 2, 1024 * TIB)),
+    { default: '10GiB' },
+  ),
+  option(
+    'runsInMemory',
+    'N',
+    'finished runs held in memory; older ones are read from disk',
+    parseCount(1, 100_000),
   ),
   option(
     'timeLimitMs',

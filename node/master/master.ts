@@ -65,8 +65,7 @@ import { WebhookService } from './webhook-service.ts';
 export interface MasterOptions
   extends FoundingTokenOptions,
     AutopilotOptions,
-    Pick<ArchiverOptions, 'keepRuns' | 'keepRunsFor'>,
-    Partial<Pick<ArchiverOptions, 'keepRunsBytes' | 'runsInMemory'>>,
+    ArchiverOptions,
     FileServiceOptions,
     BuildServiceOptions,
     BackgroundProfilerOptions {
@@ -143,10 +142,7 @@ export class Master {
     });
     const replicate = replicator.replicate.bind(replicator);
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
-    this.archiver = new Archiver(
-      { ...options, keepRunsBytes: null, runsInMemory: 2000 },
-      { ...dependencies, writer },
-    );
+    this.archiver = new Archiver(options, { ...dependencies, writer });
     // Of this master, though its node may lead again later: what is left of it then must not speak for the next.
     const own = consensus.status().term;
     const term = (): number => own;
@@ -235,6 +231,7 @@ export class Master {
     this.#stragglers.start();
     this.#autopilot.start();
     this.#retention.start();
+    this.archiver.start();
     this.succession.start();
     this.#vault.start();
     this.trainer.start();

@@ -2,8 +2,10 @@
 
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, lineageOf, NO_LIMITS, type Tenant } from '../../protocols/schema/tenant.ts';
+import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Clock } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
+import { requireFeature } from './feature-level.ts';
 import { storedBytes } from './files/storage-quota.ts';
 import { type Propose, unavailable } from './propose.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -25,6 +27,7 @@ const MOST_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
   readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly scheduler: Pick<Scheduler, 'has'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -45,7 +48,10 @@ export class TenantService {
     return [...first, ...known].map((tenant) => this.#view(tenant));
   }
 
-  async put(name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Promise<Answer<TenantView>> {
+  async put(
+    name: string,
+    wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
+  ): Promise<Answer<TenantView>> {
     const { tables, propose, clock } = this.#deps;
     const { tenants } = tables;
     const [whole] = lineageOf(name).filter((part) => part !== name && tenants.get(part) === undefined);
@@ -57,7 +63,10 @@ export class TenantService {
     const known = tenants.get(name);
     if (known === undefined && tenants.all().length >= MOST_TENANTS)
       return fail({ code: 'CONFLICT', message: `there are ${MOST_TENANTS} tenants, which is the most` });
-    const tenant: Tenant = { name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
+    const supported = wanted.retention && requireFeature('runHistory', this.#deps);
+    if (supported?.ok === false) return supported;
+    // An older client sends no retention, and resetting it could delete results.
+    const tenant: Tenant = { ...known, name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
     const outcome = await propose({ type: 'tenant-put', tenant });
     return outcome.ok ? succeed(this.#view(tenant)) : unavailable(outcome.error);
   }

@@ -20,6 +20,7 @@ import { RateLimits } from './rate-limits.ts';
 import { traceIdOfRequest, traceRequest } from './request-trace.ts';
 import { arrayReadRoutes } from './routes/array-reads.ts';
 import { arrayRoutes } from './routes/arrays.ts';
+import { attemptRoutes } from './routes/attempts.ts';
 import { cancelRoutes } from './routes/cancel-runs.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import type { App, RouteContext } from './routes/context.ts';
@@ -110,6 +111,7 @@ export function buildApp(context: AppContext): App {
       arrayReadRoutes,
       uploadRoutes,
       outputRoutes,
+      attemptRoutes,
       eventRoutes,
       scheduleRoutes,
       webhookRoutes,

@@ -247,8 +247,10 @@ export interface RestBackend {
   submit(request: SubmitRequest): Promise<Answer<Run>>;
   /** Waits at most `waitMs` for the end of a run and returns it as it then is. */
   awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>>;
-  runs(filter: RunFilter): RunPage;
-  knownRun(id: string): Run | null;
+  runs(filter: RunFilter): Promise<RunPage>;
+  knownRun(id: string): Promise<Run | null>;
+  /** For a run that is not known: its tenant if it has expired, otherwise null. */
+  expiredIn(id: string): string | null;
   runView(id: string): Promise<RunView | null>;
   /** The bytes of one stream so far; with `follow` also those to come, until the run is over. */
   output(
@@ -295,7 +297,10 @@ export interface RestBackend {
   generosity(): number;
   /** By name. */
   tenants(): readonly TenantView[];
-  putTenant(name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Promise<Answer<TenantView>>;
+  putTenant(
+    name: string,
+    wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
+  ): Promise<Answer<TenantView>>;
   deleteTenant(name: string): Promise<Answer<void>>;
   predictor(): PredictorView;
   /** Back or forth to a version that is known. */

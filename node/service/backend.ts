@@ -15,6 +15,7 @@ import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { ClusterView } from '../../protocols/schema/views.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
+import { expiredRun } from '../history/lookup.ts';
 import type { RunHistory } from '../history/run-history.ts';
 import type { Master } from '../master/master.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule } from '../master/names.ts';
@@ -45,6 +46,7 @@ import type {
   RunView,
   TaskView,
 } from '../rest/backend.ts';
+import { failureToError } from '../rest/errors.ts';
 import type { Signal } from '../signal.ts';
 import type { Tables } from '../state/tables.ts';
 import { numbered } from '../state/task-versions.ts';
@@ -54,8 +56,8 @@ import { type BackupDependencies, openBackup } from './backup.ts';
 import type { Bearers } from './bearers.ts';
 import { type ClusterViewDependencies, viewCluster } from './cluster-view.ts';
 import { setLogLevel } from './log-level.ts';
+import { listRuns } from './run-list.ts';
 import { RunOutput, readOutput } from './run-output.ts';
-import { pageOfRuns } from './run-page.ts';
 import { progressOf } from './run-progress.ts';
 import type { RunWatch } from './run-watch.ts';
 
@@ -119,9 +121,9 @@ export class DaemonBackend implements RestBackend {
     this.#options = options;
     this.#deps = dependencies;
     this.#startedAtMs = dependencies.clock.monotonicMs();
-    const { tables, clock, mesh } = dependencies;
+    const { history, clock, mesh } = dependencies;
     this.#output = new RunOutput({
-      tables,
+      history,
       clock,
       consensus: dependencies.consensus,
       call: mesh.call.bind(mesh),
@@ -259,7 +261,7 @@ export class DaemonBackend implements RestBackend {
       const admitted = await master.runs.run(request);
       if (!admitted.ok) return admitted;
       if (!admitted.value) return succeed({ mode: 'INOP' } as const);
-      const over = await this.#deps.watch.finished(admitted.value.spec.id, signal, waitMs);
+      const over = await this.#finished(admitted.value.spec.id, signal, waitMs);
       if (!over.ok) return over;
       return succeed({ mode: over.value.spec.mode, view: await this.#view(over.value) });
     });
@@ -274,21 +276,32 @@ export class DaemonBackend implements RestBackend {
   }
 
   async awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>> {
-    const outcome = await this.#deps.watch.finished(id, signal, waitMs);
+    const outcome = await this.#finished(id, signal, waitMs);
     return outcome.ok ? succeed(await this.#view(outcome.value)) : outcome;
   }
 
-  runs(filter: RunFilter): RunPage {
-    const { runs, ...page } = pageOfRuns([...this.#deps.tables.runs()], filter);
+  async runs(filter: RunFilter): Promise<RunPage> {
+    const { runs, ...page } = await listRuns(filter, this.#deps);
     return { ...page, runs: runs.map((run) => ({ run, functionName: this.#functionOf(run) })) };
   }
 
-  knownRun(id: string): Run | null {
-    return this.#deps.tables.run(id) ?? null;
+  async knownRun(id: string): Promise<Run | null> {
+    return (await this.#deps.history.run(id)) ?? null;
+  }
+
+  expiredIn: RestBackend['expiredIn'] = (id) => this.#deps.tables.archive.expiredIn(id);
+
+  /** The watch sees only runs in memory, and a repeated request or a snapshot can lead to an archived one. */
+  async #finished(id: string, signal: AbortSignal, waitMs: number | null): Promise<Answer<Run>> {
+    const watched = await this.#deps.watch.finished(id, signal, waitMs);
+    if (this.#deps.tables.run(id) || (watched.ok && watched.value.finishedAtMs !== null)) return watched;
+    const found = await this.#deps.history.find(id);
+    if (found.status === 'found') return succeed(found.run);
+    return found.status === 'expired' ? fail(expiredRun(id)) : watched;
   }
 
   async runView(id: string): Promise<RunView | null> {
-    const run = this.#deps.tables.run(id);
+    const run = await this.#deps.history.run(id);
     return run ? this.#view(run) : null;
   }
 
@@ -440,6 +453,12 @@ export class DaemonBackend implements RestBackend {
       return { run, functionName, stdout: null, stderr: null, waits };
     }
     const [stdout, stderr] = await Promise.all([this.#read(result.stdout), this.#read(result.stderr)]);
+    // Empty output would look like a valid result.
+    if (stdout === null || stderr === null)
+      throw failureToError({
+        code: 'UNAVAILABLE',
+        message: `run ${run.spec.id} has finished, but no reachable node has its output; try again later`,
+      });
     const receipt = receiptOf(
       run,
       (cache) => this.#deps.master()?.planner.expected(run.spec, cache)?.believed,

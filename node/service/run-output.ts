@@ -6,16 +6,16 @@ import type { BlobShelf } from '../../protocols/blob/index.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../protocols/schema/run.ts';
 import type { Consensus } from '../consensus/types.ts';
+import type { RunHistory } from '../history/run-history.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { pause } from '../pause.ts';
 import type { Clock } from '../ports.ts';
 import type { OutputChunk } from '../rest/output-frames.ts';
-import type { Tables } from '../state/tables.ts';
 
 const POLL_MS = 200;
 
 export interface RunOutputDependencies {
-  readonly tables: Tables;
+  readonly history: Pick<RunHistory, 'run'>;
   readonly call: Mesh['call'];
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
   readonly read: (output: Output) => Promise<Uint8Array | null>;
@@ -29,12 +29,13 @@ export class RunOutput {
     this.#deps = dependencies;
   }
 
-  open(
+  async open(
     id: string,
     stream: 'stdout' | 'stderr',
     options: { readonly follow: boolean; readonly signal: AbortSignal },
-  ): Answer<Readable> {
-    if (!this.#deps.tables.run(id)) return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
+  ): Promise<Answer<Readable>> {
+    if (!(await this.#deps.history.run(id)))
+      return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
     return succeed(Readable.from(this.#chunks(id, stream, options)));
   }
 
@@ -46,8 +47,15 @@ export class RunOutput {
     let attempt = 0;
     let offset = 0;
     while (!options.signal.aborted) {
-      const run = this.#deps.tables.run(id);
-      if (!run) return;
+      const run = await this.#deps.history.run(id);
+      if (!run) throw new Error(`run ${id} expired while its output was being read`);
+      // What an attempt printed just before it failed is usually the cause.
+      const ended = run.earlierAttempts?.find((each) => each.attempt === attempt)?.result?.[stream];
+      const tail = ended && ended.size > offset ? await this.#deps.read(ended) : null;
+      if (tail) {
+        yield Object.assign(tail.subarray(offset), { attempt, position: offset });
+        offset = tail.byteLength;
+      }
       // A new attempt starts from the beginning; what the earlier one had said was already passed on.
       if ((run.assignment?.attempt ?? 0) !== attempt) offset = 0;
       attempt = run.assignment?.attempt ?? 0;

@@ -6,7 +6,7 @@ import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/runs.ts';
 import { type Reach, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
-import { unknownRun } from './runs.ts';
+import { missingRun } from './runs.ts';
 
 /** Cancellations that share a commit. */
 const RUNS_PER_STEP = 500;
@@ -33,7 +33,8 @@ const CancelAnswer = Type.Object(
 export function cancelRoutes(app: App, { backend }: RouteContext): void {
   async function cancel(id: string, reach: Reach): Promise<Static<typeof Outcome>> {
     const run = await backend.knownRun(id);
-    if (run === null || !sees(reach, run.spec)) return { run_id: id, ...unknownRun(id).toJSON() };
+    if (run === null || !sees(reach, run.spec))
+      return { run_id: id, ...missingRun(backend, reach, id).toJSON() };
     const answer = await backend.cancelRun(id);
     if (answer.ok || answer.error.code === 'NO_MASTER') return { run_id: id, state: unwrap(answer).state };
     return { run_id: id, code: answer.error.code, message: answer.error.message };

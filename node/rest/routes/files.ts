@@ -17,7 +17,7 @@ import {
 import { RunParams } from '../schemas/runs.ts';
 import { reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
-import { unknownRun } from './runs.ts';
+import { visibleRun } from './runs.ts';
 
 export function uploadRoutes(app: App, { backend }: RouteContext): void {
   app.register(async (scope) => {
@@ -92,9 +92,8 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
 }
 
 export function outputRoutes(app: App, { backend }: RouteContext): void {
-  function finishedRun(request: FastifyRequest, id: string): Run {
-    const run = backend.knownRun(id);
-    if (run === null || !sees(reachOf(request), run.spec)) throw unknownRun(id);
+  async function finishedRun(request: FastifyRequest, id: string): Promise<Run> {
+    const run = await visibleRun(backend, request, id);
     if (!isTerminal(run))
       throw new ApiError('CONFLICT', `run ${id} is still ${run.state}: wait until it finishes`);
     return run;
@@ -115,10 +114,10 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       tags: ['runs'],
       summary: 'Get the return value of a run',
       params: RunParams,
-      response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
+      response: { 200: InvokeAnswer, ...masterErrors(404, 409, 410) },
     },
     handler: async (request, reply) => {
-      const { spec, state, result } = finishedRun(request, request.params.run_id);
+      const { spec, state, result } = await finishedRun(request, request.params.run_id);
       const value = result?.value;
       if (value === undefined)
         throw new ApiError('NOT_FOUND', `run ${spec.id} (${state}) has no return value`);
@@ -143,12 +142,12 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       params: OutputFileParams,
       response: {
         200: RawBody('application/octet-stream', 'The content of the file.', '42\n'),
-        ...masterErrors(404, 409),
+        ...masterErrors(404, 409, 410),
       },
     },
     handler: async (request, reply) => {
       const { run_id: id, name } = request.params;
-      const run = finishedRun(request, id);
+      const run = await finishedRun(request, id);
       const file = outputFiles(run).find((each) => each.name === name);
       if (file === undefined)
         throw new ApiError(
@@ -177,11 +176,12 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       params: RunParams,
       response: {
         200: MessageBody('The files no longer count against the quota.', 'output files deleted'),
-        ...masterErrors(404, 409),
+        ...masterErrors(404, 409, 410),
       },
     },
     handler: async (request) => {
-      unwrap(await backend.deleteOutputs(finishedRun(request, request.params.run_id).spec.id));
+      const { spec } = await finishedRun(request, request.params.run_id);
+      unwrap(await backend.deleteOutputs(spec.id));
       return { message: 'output files deleted' };
     },
   });

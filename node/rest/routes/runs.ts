@@ -2,7 +2,10 @@
 
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
-import { ApiError, unwrap } from '../errors.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { expiredRun } from '../../history/lookup.ts';
+import type { RestBackend } from '../backend.ts';
+import { ApiError, failureToError, unwrap } from '../errors.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
@@ -17,21 +20,27 @@ import {
   RunParams,
   RunQuery,
 } from '../schemas/runs.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { type Reach, reachOf, sees } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext } from './context.ts';
 
 const MIN_HEARTBEAT_MS = 250;
 
-export const unknownRun = (id: string) =>
-  new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
+const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
+
+/** Only a caller who could have seen a run learns that it has expired. */
+export function missingRun(backend: RestBackend, reach: Reach, id: string): ApiError {
+  const tenant = backend.expiredIn(id);
+  return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);
+}
+
+export async function visibleRun(backend: RestBackend, request: FastifyRequest, id: string): Promise<Run> {
+  const run = await backend.knownRun(id);
+  if (run === null || !sees(reachOf(request), run.spec)) throw missingRun(backend, reachOf(request), id);
+  return run;
+}
 
 export function runRoutes(app: App, { backend, clock }: RouteContext): void {
-  function checkSeen(request: FastifyRequest, id: string): void {
-    const run = backend.knownRun(id);
-    if (run !== null && !sees(reachOf(request), run.spec)) throw unknownRun(id);
-  }
-
   app.route({
     method: 'GET',
     url: '/runs',
@@ -46,7 +55,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     handler: async (request) => {
       const { state = null, task_id: taskId = null, ...page } = request.query;
       const { within } = reachOf(request);
-      return presentRuns(backend.runs({ state, taskId, within, ...readPage(page) }));
+      return presentRuns(await backend.runs({ state, taskId, within, ...readPage(page) }));
     },
   });
 
@@ -59,12 +68,13 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       tags: ['runs'],
       summary: 'Show a run',
       params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404) },
+      response: { 200: RunDetail, ...masterErrors(404, 410) },
     },
     handler: async (request) => {
       const { params } = request;
       const view = await backend.runView(params.run_id);
-      if (view === null || !sees(reachOf(request), view.run.spec)) throw unknownRun(params.run_id);
+      if (view === null || !sees(reachOf(request), view.run.spec))
+        throw missingRun(backend, reachOf(request), params.run_id);
       return presentRunDetail(view);
     },
   });
@@ -79,11 +89,11 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       summary: 'Cancel a run',
       description: 'A run that waits is taken from the queue; one that runs is killed.',
       params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404, 409) },
+      response: { 200: RunDetail, ...masterErrors(404, 409, 410) },
     },
     handler: async (request) => {
       const { params } = request;
-      checkSeen(request, params.run_id);
+      await visibleRun(backend, request, params.run_id);
       const run = unwrap(await backend.cancelRun(params.run_id));
       return presentRunDetail((await backend.runView(params.run_id)) ?? { run, stdout: null, stderr: null });
     },
@@ -103,12 +113,12 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       querystring: OutputQuery,
       response: {
         200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-        ...masterErrors(404),
+        ...masterErrors(404, 410),
       },
     },
     handler: async (request, reply) => {
       const { params, query } = request;
-      checkSeen(request, params.run_id);
+      await visibleRun(backend, request, params.run_id);
       const { stream = 'stdout' } = query;
       // Nobody waits for the end of what isn't sent.
       const follow = query.follow === true && request.method !== 'HEAD';

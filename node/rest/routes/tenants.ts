@@ -50,9 +50,15 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: TenantAnswer, ...masterErrors(404, 409) },
     },
     handler: async ({ params, body }) => {
-      const { weight = 1, limits } = body;
+      const { weight = 1, limits, retention } = body;
       return presentTenant(
-        unwrap(await backend.putTenant(params.name, { weight, limits: toLimits(limits) })),
+        unwrap(
+          await backend.putTenant(params.name, {
+            weight,
+            limits: toLimits(limits),
+            ...(retention && { retention }),
+          }),
+        ),
       );
     },
   });

@@ -21,6 +21,7 @@ import { TenantName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunPage, RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
+import { AttemptJson, presentAttempt } from './attempts.ts';
 import { NeedsShown, named, presentNeeds, Timestamp } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { Products, presentProducts } from './products.ts';
@@ -299,6 +300,11 @@ export const RunDetail = Type.Object(
     rival_of: nullable(
       Type.String({ description: 'Id of the run at which this is a second attempt; null: it is none.' }),
     ),
+    earlier_attempts: Type.Optional(
+      Type.Array(AttemptJson, {
+        description: 'Attempts after which it was queued again, oldest first. Absent if there are none.',
+      }),
+    ),
     result: nullable(Result),
   },
   {
@@ -414,6 +420,7 @@ export const presentRunDetail = (view: RunView): RunDetailJson => ({
   receipt: presentReceipt(view),
   race: presentRace(view.run),
   rival_of: view.run.spec.rivalOf?.runId ?? null,
+  ...(view.run.earlierAttempts && { earlier_attempts: view.run.earlierAttempts.map(presentAttempt) }),
   result: isTerminal(view.run) ? presentResult(view) : null,
 });
 

@@ -1,6 +1,12 @@
 /** Tenants as JSON. */
 import Type, { type Static } from 'typebox';
-import { NO_LIMITS, Tenant, TenantLimits, TenantName } from '../../../protocols/schema/tenant.ts';
+import {
+  NO_LIMITS,
+  Tenant,
+  TenantLimits,
+  TenantName,
+  TenantRetention,
+} from '../../../protocols/schema/tenant.ts';
 import type { TenantView } from '../../master/tenant-service.ts';
 import { jsonProperties, toJson } from '../json.ts';
 import { named } from './fields.ts';
@@ -13,6 +19,7 @@ const limits = named('TenantLimits', jsonProperties(TenantLimits.properties));
 export const TenantBody = Type.Object(
   {
     weight: Type.Optional(Tenant.properties.weight),
+    retention: Type.Optional(TenantRetention),
     limits: Type.Optional(
       Type.Object({
         runs: Type.Optional(runs),
@@ -25,7 +32,8 @@ export const TenantBody = Type.Object(
   },
   {
     title: 'TenantRequest',
-    description: 'What is left out is as for a new tenant: the weight 1, no limits.',
+    description:
+      'What is left out is as for a new tenant: the weight 1, no limits. Only `retention` stays as it is; send {} to reset it.',
     examples: [{ weight: 3, limits: { runs: 64, way_seconds_per_day: 500_000 } }],
   },
 );
@@ -34,6 +42,7 @@ const TenantJson = named('Tenant', {
   name: TenantName,
   weight: Tenant.properties.weight,
   limits,
+  retention: Type.Optional(TenantRetention),
   running: Type.Integer({
     description: 'Its runs that have their place, with those of its parts; so is all that follows.',
   }),
@@ -73,6 +82,7 @@ export const presentTenant = ({ tenant, wayMs, wayMsToday, ...rest }: TenantView
   name: tenant.name,
   weight: tenant.weight,
   limits: toJson(tenant.limits),
+  ...(tenant.retention && { retention: tenant.retention }),
   running: rest.running,
   ways: rest.ways,
   queued: rest.queued,

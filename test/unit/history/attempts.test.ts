@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import { RunOutput } from '../../../node/service/run-output.ts';
 import { referencedBlobs } from '../../../node/state/blobs.ts';
+import { createRun } from '../../../node/state/run-lifecycle.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
 import { blobOutput, throughSnapshot } from './rig.ts';
 
@@ -41,4 +47,20 @@ test('failed and lost attempts keep their outcome and their blobs', () => {
 test('level 1 records nothing that released nodes do not', () => {
   const run = afterThreeAttempts(1).run('r');
   assert.deepEqual([run?.state, run?.earlierAttempts, run?.serial], ['succeeded', undefined, undefined]);
+});
+
+test('a follower gets the last output of an attempt that failed between two polls', async () => {
+  let run = createRun(spec('r'), assignment());
+  const output = new RunOutput({
+    history: { run: async () => run },
+    consensus: { status: () => ({ term: 1 }) as ConsensusStatus },
+    call: async () => {
+      run = afterThreeAttempts(2).run('r') ?? assert.fail();
+      return succeed({ type: 'output', bytes: Buffer.from('start '), ended: false } as const);
+    },
+    read: async ({ kind }) => Buffer.from(kind === 'blob' ? 'start crash ' : 'done'),
+    clock: new FakeClock(),
+  });
+  const opened = await output.open('r', 'stderr', { follow: true, signal: new AbortController().signal });
+  assert.equal(opened.ok && (await text(opened.value)), 'start crash done');
 });

@@ -13,6 +13,7 @@ function setUp() {
   const { tables, apply } = tablesWithTask();
   apply({ type: 'member-put', member: memberOf(NODE) });
   const service = new TenantService({
+    board: { get: () => undefined },
     tables,
     scheduler: { has: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
     propose: async (command) => succeed(apply(command)),

@@ -463,13 +463,15 @@ export class FakeBackend implements RestBackend {
 
   awaitRun: RestBackend['awaitRun'] = (id, waitMs, signal) => this.onAwait(id, waitMs, signal);
 
-  runs(filter: RunFilter): RunPage {
+  async runs(filter: RunFilter): Promise<RunPage> {
     this.lastFilter = filter;
     const runs = [...this.tables.runs.values()];
     return { runs, total: runs.length, next: { id: 'q1', createdAtMs: NOW } };
   }
 
-  knownRun(id: string): Run | null {
+  expiredIn: RestBackend['expiredIn'] = () => null;
+
+  async knownRun(id: string): Promise<Run | null> {
     return this.tables.runs.get(id)?.run ?? null;
   }
 

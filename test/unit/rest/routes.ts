@@ -33,6 +33,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /readyz': 'probe',
   'GET /runs': 'read',
   'GET /runs/{run_id}': 'read',
+  'GET /runs/{run_id}/attempts/{attempt}/output': 'read',
   'GET /runs/{run_id}/files/{name}': 'read',
   'GET /runs/{run_id}/output': 'read',
   'GET /runs/{run_id}/value': 'read',
