@@ -51,11 +51,13 @@ export const NAVIGATION: readonly Group[] = [
   }),
   groupOf('Operate', {
     Operations: 'docs/operations.md',
+    'Reverse proxies': 'docs/reverse-proxy.md',
     'Resource limits': 'docs/limits.md',
     Tuning: 'docs/tuning.md',
     Compatibility: 'docs/compatibility.md',
     Security: 'docs/security.md',
     'When something is wrong': 'README.md#when-something-is-wrong',
+    'Input formats': 'docs/input-formats.md',
     Errors: 'docs/errors.md',
   }),
   groupOf('REST', { Guide: 'docs/rest.md' }),
