@@ -24,6 +24,7 @@ import {
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import { reachOf, sees } from '../tenancy.ts';
+import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext } from './context.ts';
 
 const tags = ['arrays'];
@@ -90,7 +91,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
       response: { 200: ArrayStatus, ...masterErrors(404) },
     },
     handler: async (request, reply) => {
-      const deadlineMs = clock.monotonicMs() + 1000 * (request.query.wait ?? 0);
+      const deadlineMs = clock.monotonicMs() + limitWait(request, 1000 * (request.query.wait ?? 0), clock);
       const hungUp = clientSignal(reply);
       for (;;) {
         const array = visibleArray(backend, request);
