@@ -10,6 +10,7 @@ import type { Cancel } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 
 const CHANGES = 10_000;
+const LONG_QUEUE = 5000;
 /** A node may be ahead of what it hears, or behind. */
 const KEPT = 4;
 
@@ -19,7 +20,7 @@ export interface TableCheckOptions {
 }
 
 export interface TableCheckDependencies {
-  readonly tables: Pick<Tables, 'changes' | 'snapshot' | 'onApplied' | 'onReplaced'>;
+  readonly tables: Pick<Tables, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
   /** The last digest that was heard; null: none was. */
   readonly heard: () => ClusterDigest | null;
 }
@@ -75,6 +76,9 @@ export class TableCheck {
     const number = this.#due();
     if (number === this.#number) return;
     this.#number = number;
+    // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same ones.
+    const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.tables.queueLength / LONG_QUEUE)));
+    if (number % stride !== 0) return;
     // One that is left out is compared by nobody; the next will do.
     if (!this.#isBusy) void this.#compute(number, this.#deps.tables.snapshot());
   }

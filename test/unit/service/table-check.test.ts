@@ -22,6 +22,14 @@ function nodeWith(master: () => TableCheck | null) {
   return { tables, check, run };
 }
 
+test('a long queue is checksummed less often', async (t) => {
+  const { tables, check, run } = nodeWith(() => null);
+  t.mock.getter(tables, 'queueLength', () => 20_000);
+  for (let id = 0; id < 45; id += 1) run(`r${id}`);
+  await eventually('a checksum', () => check.newest !== undefined);
+  assert.equal(check.newest?.number, 4);
+});
+
 test('tables are compared at the same change, also of a node that took over an image; others are told', async () => {
   const master = nodeWith(() => null);
   const same = nodeWith(() => master.check);
