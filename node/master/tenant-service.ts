@@ -72,23 +72,32 @@ export class TenantService {
   }
 
   async delete(name: string): Promise<Answer<void>> {
-    const { schedules, webhooks } = this.#deps.tables;
-    // A later tenant with this name would inherit them.
-    const triggers = [
-      ...schedules.all().map((each) => each.schedule),
-      ...webhooks.all().map((each) => each.webhook),
-    ];
-    if (name !== DEFAULT_TENANT && triggers.some(({ tenant }) => tenant === name))
-      return fail({
-        code: 'CONFLICT',
-        message: `tenant ${name} has schedules or webhooks: delete them first`,
-      });
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed(undefined);
+    if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeRemains(name);
     return outcome.value.code === 'IN_USE'
       ? fail({ code: 'CONFLICT', message: `${name} has parts, tasks or runs: delete these first` })
       : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
+  }
+
+  /** A later tenant with the same name would otherwise inherit its tokens, webhooks and schedules. */
+  async #removeRemains(name: string): Promise<Answer<void>> {
+    const { tables, propose, clock } = this.#deps;
+    const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
+      all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
+    const outcomes = await Promise.all([
+      ...idsOf(tables.tokens.apiTokens()).map((id) =>
+        propose({ type: 'token-revoke', id, atMs: clock.nowMs() }),
+      ),
+      ...idsOf(tables.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
+        propose({ type: 'webhook-delete', id }),
+      ),
+      ...idsOf(tables.schedules.all().map(({ schedule }) => schedule)).map((id) =>
+        propose({ type: 'schedule-delete', id }),
+      ),
+    ]);
+    const failed = outcomes.find((outcome) => !outcome.ok);
+    return failed === undefined ? succeed(undefined) : unavailable(failed.error);
   }
 
   #view(tenant: Tenant): TenantView {
