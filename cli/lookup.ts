@@ -68,6 +68,15 @@ const lookUpName = (client: ApiClient, name: string): ReturnType<typeof lookUp> 
 export const hasTenantNames = async (client: ApiClient): Promise<boolean> =>
   (await lookUpName(client, '-')) !== 'unsupported';
 
+/** On the original routes, an older master drops the fields that it does not know and reports success. */
+export async function refuseOlderMaster(client: ApiClient, what: string): Promise<void> {
+  if (!(await hasTenantNames(client)))
+    throw new CliError(
+      EXIT.REFUSED,
+      `the cluster runs an older release that would ignore ${what}: upgrade it first`,
+    );
+}
+
 const FULL_ID = /^[0-9a-f]{32}$/;
 
 /** URLs drop the segments `.` and `..`, and a long name with a version can exceed the route's limit. */

@@ -26,7 +26,7 @@ import {
   settingsOf,
   withSettingsOptions,
 } from '../function-settings.ts';
-import { findTask, firstTasks, tellMore } from '../lookup.ts';
+import { findTask, firstTasks, refuseOlderMaster, tellMore } from '../lookup.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
@@ -81,6 +81,7 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   const { name, command, entry, warm, maxRunning: max_running } = flags;
   const { environment, ...given } = settingsOf(flags);
   const settings = Object.values(given).some((value) => value !== undefined) ? given : undefined;
+  if (settings !== undefined) await refuseOlderMaster(client, 'per-function settings');
   const form = await makeForm(
     { name, command, entry, environment, warm, max_running, secrets, settings, ...needsOf(flags) },
     basename(file),
