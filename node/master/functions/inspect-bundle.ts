@@ -1,5 +1,6 @@
 /** Works out from a bundle and its settings what to start and what to install. It never executes the bundle's code. */
-import { normalize } from 'node:path';
+
+import { join, normalize } from 'node:path';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig, toSettings } from '../../../protocols/schema/function-config.ts';
@@ -7,6 +8,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { MAX_VARIABLES_BYTES, type Task, VARIABLE_RULE, Variables } from '../../../protocols/schema/task.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { detectDependencies } from '../../environments/detect.ts';
+import { ancestorsOf } from '../../environments/inputs.ts';
 import { definesOnlyHandler, detectHandler } from '../../runtimes/detect.ts';
 import { usualNameOf } from '../../runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
@@ -57,7 +59,7 @@ export async function inspectBundle(
   const start = await findStart(files, config);
   if (!start.ok) return start;
   const { handler, entry, command } = start.value;
-  const misplaced = findMisplacedManifest(files, entry);
+  const misplaced = findMisplacedConfig(files, entry);
   if (misplaced !== undefined)
     return fail(
       `${misplaced} is not at the top of the bundle and would be ignored: deploy that directory itself, or pack its contents without the enclosing folder`,
@@ -135,11 +137,10 @@ function runtimeOf(command: string): Runtime | null {
   return program === COMMANDS.python ? 'python' : program === COMMANDS.node ? 'node' : null;
 }
 
-/** A manifest beside the started file, in a bundle that has none at its top. */
-function findMisplacedManifest({ paths }: BundleFiles, entry: string): string | undefined {
-  if (MANIFESTS.some((name) => paths.includes(name))) return undefined;
-  const folders = entry.split('/').slice(0, -1);
-  return folders
-    .flatMap((_, depth) => MANIFESTS.map((name) => [...folders.slice(0, depth + 1), name].join('/')))
+/** A settings file above the started file, in a bundle that has none at its top. */
+function findMisplacedConfig({ paths }: BundleFiles, entry: string): string | undefined {
+  if (paths.includes(CONFIG_FILE)) return undefined;
+  return ancestorsOf(entry)
+    .map((directory) => join(directory, CONFIG_FILE))
     .find((path) => paths.includes(path));
 }

@@ -41,8 +41,8 @@ test('code that would succeed without being called is refused', async () => {
   await assert.rejects(inspect({ 'app.py': 'def resize(a, b, c):\n    pass\n' }), /--entry/);
   await assert.rejects(inspect(APP, { entry: 'app.py' }), /only defines a handler/);
   await assert.rejects(
-    inspect({ 'f/app.py': APP['app.py'], 'f/requirements.txt': 'numpy', 'README.md': '' }),
-    /f\/requirements\.txt/,
+    inspect({ 'f/app.py': APP['app.py'], 'f/fsched.json': '{}', 'README.md': '' }),
+    /f\/fsched\.json/,
   );
 });
 
@@ -71,4 +71,9 @@ test('a #! line selects the interpreter, unless dependencies are built for that 
     assert.deepEqual(found.ok && [found.value.fields.command, found.value.declared?.runtime], expected);
     assert.equal((await inspectBundle(files, 'code.tar.gz', {})).ok, false, 'it has no handler');
   }
+});
+
+test('dependencies are found in an archive of an enclosing folder', async () => {
+  const { declared } = await inspect({ 'f/app.py': APP['app.py'], 'f/requirements.txt': 'numpy' });
+  assert.equal(declared?.source, 'f/requirements.txt');
 });
