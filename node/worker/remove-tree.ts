@@ -21,15 +21,17 @@ export async function removeTree(path: string): Promise<void> {
   const found = await lstat(path).catch(nullIfGone);
   if (found === null) return;
   if (!found.isDirectory()) return void (await unlink(path).catch(nullIfGone));
-  const isGone =
-    (await removeFew(path, found.uid, { left: FEW })) &&
-    (await rmdir(path)
-      .then(() => true)
-      .catch(() => false));
+  const isGone = (await removeFew(path, found.uid, { left: FEW })) && (await removeIfEmpty(path));
   if (isGone) return;
   await removeAsOwner(path, found);
   await rmdir(path).catch(nullIfGone);
 }
+
+const removeIfEmpty = (path: string): Promise<boolean> =>
+  rmdir(path).then(
+    () => true,
+    () => false,
+  );
 
 /** True when nothing is left: a few files, and directories of the user `uid`, were all. */
 async function removeFew(path: string, uid: number, budget: { left: number }): Promise<boolean> {
@@ -48,6 +50,7 @@ async function removeFew(path: string, uid: number, budget: { left: number }): P
       if (budget.left-- === 0) return false;
       const child = `${inside}/${entry.name}`;
       if (!entry.isDirectory()) await unlink(child);
+      else if (await removeIfEmpty(child)) continue;
       else if (await removeFew(child, uid, budget)) await rmdir(child);
       else return false;
     }

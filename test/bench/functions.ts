@@ -34,8 +34,12 @@ cpSync(join(EXAMPLES, 'matmul'), code, { recursive: true });
 await run('python3', ['-m', 'venv', venv]);
 await run(join(venv, 'bin/pip'), ['install', '-r', join(code, 'requirements.txt')]);
 
-const invoke = async () =>
-  assert.deepEqual((await user.node.post('/functions/matmul/invoke', { size: SIZE })).json, EXPECTED);
+const runIds: (string | null)[] = [];
+const invoke = async () => {
+  const { json, headers } = await user.node.post('/functions/matmul/invoke', { size: SIZE });
+  assert.deepEqual(json, EXPECTED);
+  runIds.push(headers.get('fsched-run-id'));
+};
 const local = async () => {
   const env = { OPENBLAS_NUM_THREADS: '1', LANG: 'C.UTF-8' };
   const { stdout } = await run(join(venv, 'bin/python'), [join(code, 'app.py'), String(SIZE)], { env });
@@ -48,6 +52,14 @@ await local();
 const rounds: { fsched: number; venv: number }[] = [];
 for (let round = 0; round < Number(values.rounds); round++)
   rounds.push({ fsched: (await timed(invoke)).ms, venv: (await timed(local)).ms });
+const records = await Promise.all(
+  runIds.slice(1).map(async (id) => {
+    const { json } = await user.node.get(`/runs/${id}`);
+    return { ...json, ...json.result };
+  }),
+);
+const phase = (from: string, to: string) =>
+  median(records.map((record) => Date.parse(record[to]) - Date.parse(record[from])));
 appendFileSync(join(code, 'app.py'), '# changed\n');
 const redeployed = await timed(() => user.json('deploy', code));
 
@@ -58,6 +70,10 @@ for (const [label, ms] of Object.entries({
   'first invocation': first.ms,
   'second invocation': rounds[0]?.fsched ?? Number.NaN,
   'invocation, median': median(rounds.map((each) => each.fsched)),
+  '  commit, dispatch, workspace': phase('created_at', 'prepared_at'),
+  '  sandbox': phase('prepared_at', 'started_at'),
+  '  process': phase('started_at', 'ended_at'),
+  '  collect, clean up, report': phase('ended_at', 'finished_at'),
   'invocation, slowest': Math.max(...rounds.map((each) => each.fsched)),
   'local venv, median': median(rounds.map((each) => each.venv)),
   'difference, median': median(rounds.map((each) => each.fsched - each.venv)),
