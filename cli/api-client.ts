@@ -44,7 +44,7 @@ export interface ApiOptions {
 /** `code` is the API's (`NO_MASTER`, `NOT_FOUND`, …). */
 function exitCodeOf(status: number, code: unknown): ExitCode {
   if (code === 'NO_MASTER' || status === 503) return EXIT.NO_MASTER;
-  if (status === 404 || status === 410) return EXIT.NOT_FOUND;
+  if (status === 404) return EXIT.NOT_FOUND;
   if (status === 408 || status === 504) return EXIT.TIMED_OUT;
   if (status === 422) return EXIT.FAILED;
   return status < 500 ? EXIT.REFUSED : EXIT.NODE_FAILED;

@@ -2270,12 +2270,7 @@ export type Paths = {
             "application/json": AcceptedRun;
           };
         };
-        307: {
-          content: {
-            "application/json": StillWaiting;
-          };
-        };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/controller/task/benchmark": {
@@ -2298,17 +2293,7 @@ export type Paths = {
             "application/json": Benchmark;
           };
         };
-        202: {
-          content: {
-            "application/json": BenchmarkProgress;
-          };
-        };
-        307: {
-          content: {
-            "application/json": StillWaiting;
-          };
-        };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/submit": {
@@ -2340,7 +2325,7 @@ export type Paths = {
             "application/json": AcceptedRun;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 422 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/runs/batch": {
@@ -2391,11 +2376,6 @@ export type Paths = {
             "application/json": DeployProgress;
           };
         };
-        307: {
-          content: {
-            "application/json": StillWaiting;
-          };
-        };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
@@ -2434,17 +2414,12 @@ export type Paths = {
             "application/json": AcceptedRun;
           };
         };
-        307: {
-          content: {
-            "application/json": StillWaiting;
-          };
-        };
         422: {
           content: {
             "application/json": InvokeFailure;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs": {
@@ -2485,7 +2460,7 @@ export type Paths = {
             "application/json": RunDetail;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Cancel a run. A run that waits is taken from the queue; one that runs is killed. */
     delete: {
@@ -2501,7 +2476,7 @@ export type Paths = {
             "application/json": RunDetail;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/output": {
@@ -2525,7 +2500,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/cancel": {
@@ -2812,7 +2787,7 @@ export type Paths = {
             "application/json": ReturnValue;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/files/{name}": {
@@ -2832,7 +2807,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/files": {
@@ -2850,7 +2825,7 @@ export type Paths = {
             "application/json": Message;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/runs/{run_id}/attempts/{attempt}/output": {
@@ -2873,7 +2848,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 410 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/events": {

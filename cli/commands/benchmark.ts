@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { Benchmark, BenchmarkRequest, Task } from '../../client/index.ts';
+import type { Benchmark, BenchmarkProgress, BenchmarkRequest, Task } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import {
   type ApiFlags,
@@ -149,7 +149,8 @@ async function carryOut(
   const ended = timeoutMs === undefined ? signal : AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
   try {
     const headers = { ...repeatable(), prefer: 'respond-async, wait=20' };
-    const poll = () => client.post('/controller/task/benchmark', { body, headers, signal: ended });
+    const poll = (): Promise<Benchmark | BenchmarkProgress> =>
+      client.post('/controller/task/benchmark', { body, headers, signal: ended });
     let answer = await poll();
     while ('poll_within_seconds' in answer) answer = await throughElections(poll);
     return answer;

@@ -264,7 +264,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'proxyTimeout',
     'TIME',
-    'read timeout of the reverse proxy, or none; auto: 60s for HTTP/1.0 requests, which nginx sends by default',
+    'read timeout of the reverse proxy, or none; auto: 60s for HTTP/1.0 requests (the nginx default), except on /submit and /controller/task/*',
     (value, host) =>
       value === 'auto' ? succeed(value) : parseOrNone(parseDuration(1000, 86_400_000))(value, host),
   ),

@@ -15,6 +15,13 @@ const USABLE_SHARE = 0.75;
 const FORWARDED_LIMIT = 'fsched-wait-limit-ms';
 const KEY_PARAMETER = 'idempotency_key';
 
+/** Released clients of these routes may not follow redirects, and their proxy may have a longer timeout. */
+const RELEASED_WAITS: ReadonlySet<string> = new Set([
+  '/submit',
+  '/controller/task/run',
+  '/controller/task/benchmark',
+]);
+
 const deadlines = new WeakMap<FastifyRequest, number>();
 
 /** Sets the deadline of a new request, and restores the idempotency key of a redirected one. */
@@ -31,7 +38,8 @@ export function beginWait(
     // Unlike a header, a query can contain characters that cannot be forwarded.
     idempotencyKey(request);
   }
-  const detectedMs = request.raw.httpVersion === '1.0' ? NGINX_TIMEOUT_MS : null;
+  const mayDetect = !RELEASED_WAITS.has(request.routeOptions.url ?? '');
+  const detectedMs = mayDetect && request.raw.httpVersion === '1.0' ? NGINX_TIMEOUT_MS : null;
   const timeoutMs = proxyTimeout === 'auto' ? detectedMs : proxyTimeout;
   const limitMs = isForwarded
     ? Number(request.headers[FORWARDED_LIMIT])

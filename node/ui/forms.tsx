@@ -1,7 +1,14 @@
 /** What can be done from here: upload, run, measure. What comes of it is said in the API's own words. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { BenchmarkRequest, Submission, TaskDetail, Upload } from '../../client/index.ts';
+import type {
+  Benchmark,
+  BenchmarkProgress,
+  BenchmarkRequest,
+  Submission,
+  TaskDetail,
+  Upload,
+} from '../../client/index.ts';
 import { fsched, told, wordsOf } from './api.ts';
 import { go } from './route.ts';
 
@@ -106,7 +113,9 @@ export function BenchmarkForm({ task, size }: TaskFormProps) {
     };
     const headers: Record<string, string> = { ...headersFor(task), prefer: 'respond-async, wait=20' };
     for (;;) {
-      const answer = await told(fsched.POST('/controller/task/benchmark', { body, headers, signal }));
+      const answer = (await told(fsched.POST('/controller/task/benchmark', { body, headers, signal }))) as
+        | Benchmark
+        | BenchmarkProgress;
       if ('exec_time' in answer) return `${answer.message}; ${answer.exec_time.time} with the whole cache`;
       headers['idempotency-key'] = answer.idempotency_key;
     }

@@ -13,7 +13,8 @@ export const FAILURE_STATUS = {
   BAD_REQUEST: 400,
   NOT_FOUND: 404,
   CONFLICT: 409,
-  EXPIRED: 410,
+  /** Not 410: released clients expect 404 for a run that is no longer retained. */
+  EXPIRED: 404,
   TOO_LARGE: 413,
   /** Understood, but the program failed (a benchmark). */
   UNPROCESSABLE: 422,

@@ -109,12 +109,12 @@ test('archived runs', async (t) => {
     assert.match(await user.fails(2, 'tenants', 'set', 'default', '--keep-runs', '5.000'), /5\.000/);
     await user.ok('tenants', 'set', 'default', '--keep-runs', '5');
     assert.deepEqual((await api().ok('PUT', '/tenants/default', { weight: 2 })).retention, { runs: 5 });
-    await eventually('expiry', async () => (await user.node.get(`/runs/${id}`)).status === 410);
+    await eventually('expiry', async () => (await user.node.get(`/runs/${id}`)).status === 404);
     assert.equal((await user.node.get('/runs')).json.total, 5);
     for (const path of ['output', 'value', 'files/out', 'attempts/1/output'])
       assert.equal((await user.node.get(`/runs/${id}/${path}`)).json.code, 'EXPIRED');
     assert.match(await user.fails(6, 'logs', id), /has expired/);
-    assert.equal((await user.node.post('/submit', { function_name: 'child', after: id })).status, 410);
+    assert.equal((await user.node.post('/submit', { function_name: 'child', after: id })).status, 404);
     assert.equal(
       (await new TenantCaller(user.node, { actsFor: 'other' }).request('GET', `/runs/${id}`)).status,
       404,

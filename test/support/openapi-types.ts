@@ -91,7 +91,11 @@ function field(name: string, type: string, { isOptional = false, told }: FieldOp
 
 function operationField(method: string, operation: Operation): string {
   const { summary, description, parameters = [], requestBody, responses } = operation;
-  const answers = Object.entries(responses);
+  // fetch follows redirects, and benchmark progress needs a Prefer header. Listing either would widen released types.
+  const answers = Object.entries(responses).filter(
+    ([status, { content }]) =>
+      status !== '307' && !content['application/json']?.schema.$ref?.endsWith('/BenchmarkProgress'),
+  );
   const isRefusal = ([, { content }]: (typeof answers)[number]) =>
     content['application/json']?.schema.$ref === REFUSAL;
   const refusals = answers.filter(isRefusal).map(([status]) => status);

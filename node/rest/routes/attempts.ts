@@ -43,7 +43,7 @@ export function attemptRoutes(app: App, { backend }: RouteContext): void {
       querystring: Type.Object({ stream: OutputQuery.properties.stream }),
       response: {
         200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-        ...masterErrors(404, 409, 410),
+        ...masterErrors(404, 409),
       },
     },
     handler: async (request, reply) => {

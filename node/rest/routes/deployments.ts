@@ -81,7 +81,7 @@ export function deploymentRoutes(app: App, { backend, clock }: RouteContext): vo
         202: Accepted,
         307: StillWaiting,
         422: InvokeFailure,
-        ...masterErrors(404, 409, 410),
+        ...masterErrors(404, 409),
       },
     },
     handler: async (request, reply) => {

@@ -160,7 +160,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       description:
         'Runs a task that was benchmarked, or whose runs have told what cache it needs; another only if it is asked for with `unmeasured` (or by /submit, which always runs). With the header `Prefer: respond-async, wait=SECONDS` a run that takes longer is answered with 202 and its id. A request that is repeated with the same Idempotency-Key header gets the same run. A program that fails is a result too: see `state`, `exit_status` and `error`.',
       body: RunBody,
-      response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 410, 422) },
+      response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
       const asked = {
@@ -201,7 +201,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
         200: BenchmarkAnswer,
         202: BenchmarkProgress,
         307: StillWaiting,
-        ...masterErrors(404, 409, 410, 422),
+        ...masterErrors(404, 409, 422),
       },
     },
     handler: async (request, reply) => {
@@ -240,7 +240,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
         'Runs the newest task with this function name, or the one that NAME@VERSION stands for. Answers once the run is committed, or, with `wait`, when it has ended. A request that is repeated with the same Idempotency-Key header gets the same run.',
       body: SubmitBody,
       querystring: SubmitQuery,
-      response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 410, 422) },
+      response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
       const asked = toSubmission(request.body, request.bodyText ?? '', reachOf(request), clock.nowMs());

@@ -114,7 +114,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       tags: ['runs'],
       summary: 'Get the return value of a run',
       params: RunParams,
-      response: { 200: InvokeAnswer, ...masterErrors(404, 409, 410) },
+      response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
     },
     handler: async (request, reply) => {
       const { spec, state, result } = await finishedRun(request, request.params.run_id);
@@ -142,7 +142,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       params: OutputFileParams,
       response: {
         200: RawBody('application/octet-stream', 'The content of the file.', '42\n'),
-        ...masterErrors(404, 409, 410),
+        ...masterErrors(404, 409),
       },
     },
     handler: async (request, reply) => {
@@ -176,7 +176,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       params: RunParams,
       response: {
         200: MessageBody('The files no longer count against the quota.', 'output files deleted'),
-        ...masterErrors(404, 409, 410),
+        ...masterErrors(404, 409),
       },
     },
     handler: async (request) => {

@@ -68,7 +68,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       tags: ['runs'],
       summary: 'Show a run',
       params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404, 410) },
+      response: { 200: RunDetail, ...masterErrors(404) },
     },
     handler: async (request) => {
       const { params } = request;
@@ -89,7 +89,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       summary: 'Cancel a run',
       description: 'A run that waits is taken from the queue; one that runs is killed.',
       params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404, 409, 410) },
+      response: { 200: RunDetail, ...masterErrors(404, 409) },
     },
     handler: async (request) => {
       const { params } = request;
@@ -113,7 +113,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       querystring: OutputQuery,
       response: {
         200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-        ...masterErrors(404, 410),
+        ...masterErrors(404),
       },
     },
     handler: async (request, reply) => {

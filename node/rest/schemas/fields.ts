@@ -79,7 +79,6 @@ const explained: Readonly<Record<number, readonly [string, string, string]>> = {
   ],
   404: ['NOT_FOUND', 'There is no such thing.', 'there is no task "abc"; GET /tasks lists them'],
   409: ['CONFLICT', 'The state of things does not allow it.', 'run abc is already over (succeeded)'],
-  410: ['EXPIRED', 'Retention has deleted the run.', 'run abc has expired and its result was deleted'],
   413: ['TOO_LARGE', 'The body is too large.', 'the file is larger than 268435456 bytes'],
   415: [
     'UNSUPPORTED_MEDIA_TYPE',

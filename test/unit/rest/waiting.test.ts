@@ -8,19 +8,21 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
-test('by default, only the wait of an HTTP/1.0 request is limited', async (t) => {
-  for (const [proxyTimeout, version, waitMs] of [
-    ['auto', '1.0', 45_000],
-    ['auto', '1.1', 300_000],
-    [null, '1.0', 300_000],
-    [20_000, '1.1', 15_000],
+test('by default, only an HTTP/1.0 request to a route without released clients is limited', async (t) => {
+  const [invoke, submit] = ['/functions/f/invoke', '/submit?wait=300'];
+  for (const [proxyTimeout, version, path, waitMs] of [
+    ['auto', '1.0', invoke, 45_000],
+    ['auto', '1.0', submit, 300_000],
+    ['auto', '1.1', invoke, null],
+    [null, '1.0', invoke, null],
+    [20_000, '1.1', submit, 15_000],
   ] as const) {
     await using rest = await startRest({ proxyTimeout }, new FakeBackend(), { clock: new FakeClock() });
     const { mock } = t.mock.method(rest.backend, 'awaitRun');
     const body = '{"function_name":"f"}';
     await sendRaw(
       rest.port,
-      `POST /submit?wait=300 HTTP/${version}\r\nHost: localhost\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+      `POST ${path} HTTP/${version}\r\nHost: localhost\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
     );
     assert.equal(mock.calls[0]?.arguments[1], waitMs);
   }
