@@ -56,7 +56,7 @@ import {
 import { upgradeFormat1, upgradeFormat2 } from './log-upgrade.ts';
 
 /** Keys that are deleted in one batch. */
-const DELETED_AT_ONCE = 10_000;
+const DELETED_AT_ONCE = 2_000;
 
 const NOTHING: Head = { sequence: 0, lastIndex: 0, lastCheck: 0, hardState: INITIAL_HARD_STATE };
 const FROM_THE_FIRST: Base = { base: ORIGIN, check: 0, image: null };
@@ -321,14 +321,16 @@ class LevelLogStore implements LogStore {
     return termOf(record);
   }
 
-  /** Not at once: a million keys in one batch would hold up every write behind it. */
+  /**
+   * Deletes keys that nothing writes any more, in small batches. Listing them takes many turns of the event loop, so it
+   * must not hold the write lock: a leader whose writes stall steps down.
+   */
   async #clear(gte: string, lt: string): Promise<void> {
-    for (let left = true; left; ) {
-      left = await this.#inTurn(async () => {
-        const keys = await this.#database.keys({ gte, lt, limit: DELETED_AT_ONCE }).all();
-        await this.#database.batch(keys.map((key) => ({ type: 'del' as const, key })));
-        return keys.length === DELETED_AT_ONCE;
-      });
+    for (let from: string | undefined = gte; from !== undefined; ) {
+      const range = { gte: from, lt, limit: DELETED_AT_ONCE };
+      const keys: string[] = await this.#guarded(() => this.#database.keys(range).all());
+      await this.#inTurn(() => this.#database.batch(keys.map((key) => ({ type: 'del' as const, key }))));
+      from = keys[DELETED_AT_ONCE - 1];
     }
   }
 
