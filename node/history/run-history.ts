@@ -9,9 +9,16 @@ import type { Tables } from '../state/tables.ts';
 import type { RunLookup, RunLookupResult } from './lookup.ts';
 import { SegmentReader, type SegmentSource } from './segment-reader.ts';
 
+type RunIndex = ReadonlyMap<string | null, Run>;
+
 export class RunHistory implements RunLookup {
   readonly #tables: Tables;
   readonly segments: SegmentReader;
+  /** An entry lives as long as its segment is cached. */
+  readonly #indexes: Record<'ids' | 'keys', WeakMap<readonly Run[], RunIndex>> = {
+    ids: new WeakMap(),
+    keys: new WeakMap(),
+  };
 
   constructor(dependencies: SegmentSource & { readonly tables: Tables }) {
     this.#tables = dependencies.tables;
@@ -43,6 +50,14 @@ export class RunHistory implements RunLookup {
     return tenant === null ? { status: 'unknown' } : { status: 'expired', tenant };
   }
 
+  #indexOf(index: 'ids' | 'keys', runs: readonly Run[]): RunIndex {
+    const byName =
+      this.#indexes[index].get(runs) ??
+      new Map(runs.map((run) => [index === 'ids' ? run.spec.id : run.spec.idempotencyKey, run]));
+    this.#indexes[index].set(runs, byName);
+    return byName;
+  }
+
   async #search(
     index: keyof Pick<Segment, 'ids' | 'keys'>,
     names: readonly string[],
@@ -58,9 +73,12 @@ export class RunHistory implements RunLookup {
     for (const segment of this.#tables.archive.segments.toReversed()) {
       if (hashes.length === 0) break;
       if (!hashes.some((hash) => hasHash(segment[index], hash))) continue;
-      for (const run of await this.segments.read(segment)) {
-        const name = index === 'ids' ? run.spec.id : run.spec.idempotencyKey;
-        if (name !== null && missing.delete(name)) found.set(name, run);
+      const byName = this.#indexOf(index, await this.segments.read(segment));
+      for (const name of missing.keys()) {
+        const run = byName.get(name);
+        if (run === undefined) continue;
+        found.set(name, run);
+        missing.delete(name);
       }
       hashes = [...missing.values()];
     }
