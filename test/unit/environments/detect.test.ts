@@ -97,13 +97,17 @@ describe('detecting dependencies', () => {
       );
   });
 
+  test('reads UTF-16 without a byte order mark', async () => {
+    assert.deepEqual(await detect(pip(Buffer.from('a', 'utf16le'))), await detect(pip('a')));
+  });
+
   test('names the cause of a refusal', async () => {
     for (const [files, reason] of [
       [pip('-r ../base.txt'), /"..\/base.txt", which is outside/],
       [pip('a @ file:///build/a'), /outside the bundle/],
       [pip('./a.whl'), /not in the bundle/],
       [pip(`-i \${INDEX}`), /INDEX.*no variables/],
-      [pip(Buffer.from('a', 'utf16le')), /save it as UTF-8/],
+      [pip('binary\0data'), /save it as UTF-8/],
       [pip('a\n'.repeat(10_001)), /at most 10000/],
       [pip('#'.repeat(3 * 1024 ** 2)), /limited to 2 MiB/],
       [{ ...pip('a>=2'), 'a-1.0.dist-info/METADATA': '' }, /contains a 1.0/],
