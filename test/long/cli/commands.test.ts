@@ -798,8 +798,8 @@ describe('other commands', () => {
     assert.equal(sent.name, 'a "name" of ü.py');
     for (const [path, why] of [
       [join(folder, 'none'), /^fsched: the file can't be read: ENOENT: .*none'\n$/],
-      [folder, /is no file: give the path of one program file\n$/],
-      [fifo, /is no file: give the path of one program file\n$/],
+      [folder, /is no file: give the path of one regular file\n$/],
+      [fifo, /is no file: give the path of one regular file\n$/],
     ] as const) {
       const refused = await fsched(['task', 'upload', path], {});
       assert.deepEqual([refused.exitCode, refused.seen.length], [2, 0]);
