@@ -1,12 +1,10 @@
 /** A node that lacks what runs need, beside one that has it; and runs whose nodes die. */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import type { Worker } from '../../client/index.ts';
-import { USUAL_INTERPRETERS } from '../../node/master/submission.ts';
 import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
@@ -57,16 +55,19 @@ test('runs whose interpreter one node lacks all succeed on the other, and health
 
 test('a node tells which of the usual interpreters it lacks, and no run or benchmark is tried there', async (t) => {
   const { PATH = '' } = process.env;
-  const program = USUAL_INTERPRETERS.find((name) =>
-    PATH.split(':').every((at) => !existsSync(join(at, name))),
-  );
-  if (program === undefined) return t.skip('this machine has them all');
+  const program = 'lua';
+  // A search path with everything except that interpreter, which this machine may have.
+  const without = await mkdtemp(join(tmpdir(), 'fsched-path-'));
+  t.after(() => rm(without, { recursive: true }));
+  await chmod(without, 0o755);
+  for (const name of await readdir('/usr/bin'))
+    if (name !== program) await symlink(join('/usr/bin', name), join(without, name));
   const place = await mkdtemp(join(tmpdir(), 'fsched-interpreter-'));
   t.after(() => rm(place, { recursive: true }));
   await chmod(place, 0o755);
   await writeFile(join(place, program), '#!/bin/sh\necho hello\n', { mode: 0o755 });
   await using cluster = await TestCluster.create();
-  const master = await cluster.add(['--label', 'near']);
+  const master = await cluster.add(['--label', 'near'], undefined, ['env', `PATH=${without}`]);
   await cluster.join([], undefined, ['env', `PATH=${place}:${PATH}`]);
   await untilBothAreHeard(cluster);
   await master.upload('names.txt', 'nobody', { name: 'greet', command: program });
