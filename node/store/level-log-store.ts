@@ -168,6 +168,9 @@ class LevelLogStore implements LogStore {
   #head: Head;
   #base: Base;
   #closed = false;
+  #pruning: Promise<void> = Promise.resolve();
+  /** A failed write can leave a torn record that would hide later ones, so nothing is written until the store is reopened. */
+  #failure: unknown = null;
 
   constructor({ database, directory, mark, head, base }: Opened) {
     this.#database = database;
@@ -221,8 +224,11 @@ class LevelLogStore implements LogStore {
 
   async writeChunk(index: number, number: number, chunk: Uint8Array): Promise<void> {
     // One that was given up half-way may be longer.
-    if (number === 0) await this.#clear(imageKey(index, 0), imageKey(index + 1, 0));
-    await this.#inTurn(() => this.#database.put(imageKey(index, number), seal(chunk), { sync: true }));
+    if (number === 0)
+      await this.#guarded(() => this.#deleteRange(imageKey(index, 0), imageKey(index + 1, 0)));
+    await this.#inTurn(() =>
+      this.#batch([{ type: 'put', key: imageKey(index, number), value: seal(chunk) }], true),
+    );
   }
 
   async begin({ image, base, hardState }: Beginning): Promise<void> {
@@ -239,14 +245,12 @@ class LevelLogStore implements LogStore {
         await this.#commit(operations, { ...head, lastIndex: base.index, lastCheck: 0 });
       }
       this.#base = next;
+      this.#pruning = this.#pruning.then(() => this.#prune(next, image.at.index));
     });
-    // Nothing reads them any more: should a crash leave some, the next beginning takes them along.
-    await this.#clear(LOG_PREFIX, entryKey(base.index + 1));
-    await this.#clear(IMAGE_PREFIX, imageKey(image.at.index, 0));
   }
 
-  readChunk(index: number, number: number): Promise<Uint8Array | null> {
-    return this.#read(imageKey(index, number));
+  async readChunk(index: number, number: number): Promise<Uint8Array | null> {
+    return index < (this.#base.image?.at.index ?? 0) ? null : this.#read(imageKey(index, number));
   }
 
   async clear(): Promise<void> {
@@ -288,6 +292,7 @@ class LevelLogStore implements LogStore {
     if (this.#closed) return;
     this.#closed = true;
     await this.#turns.done();
+    await this.#pruning;
     await this.#mark.close();
     await this.#database.close();
   }
@@ -300,7 +305,7 @@ class LevelLogStore implements LogStore {
   async #commit(operations: readonly Operation[], next: Omit<Head, 'sequence'>): Promise<void> {
     const head: Head = { ...next, sequence: this.#head.sequence + 1 };
     const batch = [...operations, { type: 'put' as const, key: HEAD_KEY, value: encodeHead(head) }];
-    await this.#database.batch(batch, { sync: true });
+    await this.#batch(batch, true);
     this.#head = head;
     await this.#mark.advance(head);
   }
@@ -322,16 +327,49 @@ class LevelLogStore implements LogStore {
   }
 
   /**
-   * Deletes keys that nothing writes any more, in small batches. Listing them takes many turns of the event loop, so it
-   * must not hold the write lock: a leader whose writes stall steps down.
+   * Deletes what a snapshot replaced, in the background: appends queue behind `begin`, and a leader whose appends stall
+   * steps down. The next snapshot deletes whatever a crash leaves.
    */
-  async #clear(gte: string, lt: string): Promise<void> {
-    for (let from: string | undefined = gte; from !== undefined; ) {
-      const range = { gte: from, lt, limit: DELETED_AT_ONCE };
-      const keys: string[] = await this.#guarded(() => this.#database.keys(range).all());
-      await this.#inTurn(() => this.#database.batch(keys.map((key) => ({ type: 'del' as const, key }))));
+  async #prune(current: Base, imageIndex: number): Promise<void> {
+    // After `clear` or another snapshot, the same keys may be in use again.
+    const isCurrent = (): boolean => this.#base === current;
+    try {
+      await this.#deleteRange(LOG_PREFIX, entryKey(current.base.index + 1), isCurrent);
+      await this.#deleteRange(IMAGE_PREFIX, imageKey(imageIndex, 0), isCurrent);
+    } catch (error) {
+      this.#failure ??= error;
+    }
+  }
+
+  /** Listing keys takes many turns of the event loop, so only each small batch holds the write lock. */
+  async #deleteRange(gte: string, lt: string, isWanted = (): boolean => true): Promise<void> {
+    for (let from: string | undefined = gte; from !== undefined && isWanted(); ) {
+      const keys: string[] = await this.#database.keys({ gte: from, lt, limit: DELETED_AT_ONCE }).all();
+      await this.#exclusively(async () => {
+        if (isWanted())
+          await this.#batch(
+            keys.map((key) => ({ type: 'del', key })),
+            false,
+          );
+      });
       from = keys[DELETED_AT_ONCE - 1];
     }
+  }
+
+  async #batch(operations: Operation[], sync: boolean): Promise<void> {
+    try {
+      await this.#database.batch(operations, { sync });
+    } catch (error) {
+      this.#failure = error;
+      throw error;
+    }
+  }
+
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.take(async () => {
+      if (this.#failure !== null) throw this.#failure;
+      return work();
+    });
   }
 
   #read(key: string): Promise<Uint8Array | null> {
@@ -350,7 +388,7 @@ class LevelLogStore implements LogStore {
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#guarded(() => this.#turns.take(work));
+    return this.#guarded(() => this.#exclusively(work));
   }
 
   async #guarded<T>(work: () => Promise<T>): Promise<T> {

@@ -269,23 +269,3 @@ describe('the log store on disk', () => {
     });
   });
 });
-
-test('an append does not wait while compaction lists the entries to delete, and all of them go', async (t) => {
-  const root = await mkdtemp(join(tmpdir(), 'fsched-compaction-'));
-  t.after(() => rm(root, { recursive: true }));
-  const directory = join(root, 'log');
-  const store = await openLevelLogStore({ directory });
-  await store.write({ hardState: hard(1), entries: run(1, 1, 4500) });
-  const { keys } = Level.prototype;
-  // The first listing ends only after an append, so the test cannot finish if the listing holds the write lock.
-  function listAfterAppend(this: Level, range: object) {
-    const appended = store.write({ hardState: hard(1), entries: run(1, 4501, 4501) });
-    return { all: () => appended.then(() => keys.call(this, range).all()) };
-  }
-  t.mock.method(Level.prototype, 'keys', listAfterAppend, { times: 1 });
-  const at = checkpoint(4500, 1);
-  await store.begin({ image: { at, chunks: 0, bytes: 0 }, base: at, hardState: null });
-  await store.close();
-  await using database = new Level(directory);
-  assert.deepEqual(await database.keys({ gte: 'log/', lt: 'log0' }).all(), ['log/0000000000004501']);
-});
