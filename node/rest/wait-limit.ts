@@ -24,7 +24,7 @@ const RELEASED_WAITS: ReadonlySet<string> = new Set([
 
 const deadlines = new WeakMap<FastifyRequest, number>();
 
-/** Sets the deadline of a new request, and restores the idempotency key of a redirected one. */
+/** Sets the deadline of a new request, and validates its idempotency key, which a redirect carries in the query. */
 export function beginWait(
   request: FastifyRequest,
   proxyTimeout: RestOptions['proxyTimeout'],
@@ -35,9 +35,9 @@ export function beginWait(
   if (typeof key === 'string' && request.routeOptions.config.repeatable) {
     request.headers['idempotency-key'] ??= key;
     request.query = query;
-    // Unlike a header, a query can contain characters that cannot be forwarded.
-    idempotencyKey(request);
   }
+  // Before forwarding: a query can contain characters that a header cannot.
+  if (request.routeOptions.config.repeatable) idempotencyKey(request);
   const mayDetect = !RELEASED_WAITS.has(request.routeOptions.url ?? '');
   const detectedMs = mayDetect && request.raw.httpVersion === '1.0' ? NGINX_TIMEOUT_MS : null;
   const timeoutMs = proxyTimeout === 'auto' ? detectedMs : proxyTimeout;

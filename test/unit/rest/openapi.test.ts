@@ -248,3 +248,17 @@ test('the document says which scope each route needs, and which need no token', 
     else assert.equal(operation['x-scope'], scope, where);
   }
 });
+
+test('every route that documents Idempotency-Key rejects an invalid one', async () => {
+  await using rest = await startRest();
+  const keyed = operations(await load(rest)).filter(({ operation }) =>
+    operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),
+  );
+  assert.ok(keyed.length > 0);
+  for (const { path } of keyed) {
+    const headers = { 'idempotency-key': 'k'.repeat(256) };
+    const { status, json } = await rest.call('POST', path.replace(/\{\w+\}/, 'x'), {}, headers);
+    assert.equal(status, 400, path);
+    assert.match(json.message, /^Idempotency-Key must be/, path);
+  }
+});
