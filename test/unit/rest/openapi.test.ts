@@ -259,6 +259,6 @@ test('every route that documents Idempotency-Key rejects an invalid one', async 
     const headers = { 'idempotency-key': 'k'.repeat(256) };
     const { status, json } = await rest.call('POST', path.replace(/\{\w+\}/, 'x'), {}, headers);
     assert.equal(status, 400, path);
-    assert.match(json.message, /^Idempotency-Key must be/, path);
+    assert.match(String(json.message), /^Idempotency-Key must be/, path);
   }
 });
