@@ -8,8 +8,8 @@ import type { RequestOptions as HttpsRequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { readSmallFileSync } from '../node/os/small-file.ts';
 import { explainProxyError } from '../node/rest/proxy-errors.ts';
-import { readSmallFileSync } from '../node/small-file.ts';
 import {
   type AnswerOf,
   type AnyRequest,

@@ -1,11 +1,11 @@
 /** Which token `fsched` shows to a node, and to which it shows none. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isLoopback } from '../node/addresses.ts';
 import { defaultDataDir, type Environment, readHost } from '../node/config/config.ts';
-import { orNull } from '../node/or-null.ts';
-import { readSmallFileSync } from '../node/small-file.ts';
-import { SocketOwners } from '../node/socket-owners.ts';
+import { orNull } from '../node/lib/or-null.ts';
+import { isLoopback } from '../node/net/addresses.ts';
+import { readSmallFileSync } from '../node/os/small-file.ts';
+import { SocketOwners } from '../node/os/socket-owners.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 

@@ -3,7 +3,7 @@
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import type { Environment } from '../node/config/config.ts';
-import { readSmallFileSync } from '../node/small-file.ts';
+import { readSmallFileSync } from '../node/os/small-file.ts';
 import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 

@@ -1,8 +1,8 @@
 /** Follows the events of a cluster at one node, for as long as it takes: a break costs none, for it goes on by the last id. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Event, Paths } from '../client/index.ts';
-import { backOff } from '../node/back-off.ts';
-import { NoEventsError, readEventPieces } from '../node/rest/event-pieces.ts';
+import { backOff } from '../node/lib/back-off.ts';
+import { NoEventsError, readEventPieces } from '../node/present/sse-reader.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';

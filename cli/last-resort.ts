@@ -4,7 +4,7 @@
  * disk, programs die with the daemon, its next start sweeps what they left, and meanwhile the cluster does without it.
  * Its parts aren't stopped in order: they are what can't be trusted any more.
  */
-import type { Logger } from '../node/ports.ts';
+import type { Logger } from '../node/lib/ports.ts';
 import { EXIT } from './exit-codes.ts';
 
 export function endOnMistakes(logger: Pick<Logger, 'error'>): void {

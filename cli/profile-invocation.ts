@@ -2,7 +2,7 @@
 import { access, stat } from 'node:fs/promises';
 import { delimiter, resolve } from 'node:path';
 import type { Environment } from '../node/config/config.ts';
-import { searchPathOf } from '../node/search-path.ts';
+import { searchPathOf } from '../node/os/search-path.ts';
 import { resolveProgram, splitCommand } from '../node/worker/command.ts';
 import { wholeNumber } from './api-command.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';

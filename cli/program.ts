@@ -1,7 +1,7 @@
 /** The command line of `fsched` as a tree of commands, from which its help, completion and manual pages are made. */
 import { Command } from 'commander';
 import type { Environment } from '../node/config/config.ts';
-import { VERSION } from '../node/version.ts';
+import { VERSION } from '../node/lib/version.ts';
 import { printableLines } from '../protocols/schema/text.ts';
 import { EXIT_HELP } from './exit-codes.ts';
 

@@ -1,8 +1,8 @@
-/** What the nodes tell of a cluster, as `node/master/replay.ts` takes it. */
+/** What the nodes tell of a cluster, as `node/scheduler/replay.ts` takes it. */
 
 import type { Run, Worker } from '../client/index.ts';
-import type { DomainOffer } from '../node/master/offers.ts';
-import type { PastRun, ReplayDependencies } from '../node/master/replay.ts';
+import type { DomainOffer } from '../node/scheduler/capacity/offers.ts';
+import type { PastRun, ReplayDependencies } from '../node/scheduler/replay.ts';
 import { createRun } from '../node/state/run-lifecycle.ts';
 import { keyOfFunction } from '../node/state/task-versions.ts';
 import type { ApiClient } from './api-client.ts';

@@ -1,7 +1,7 @@
 /** Draws where the time of a run went. */
 
 import type { RunDetail } from '../client/index.ts';
-import { type Phase, phasesOf } from '../node/rest/run-phases.ts';
+import { type Phase, phasesOf } from '../node/present/run-phases.ts';
 import { formatSeconds } from './format.ts';
 import { formatTable } from './table.ts';
 

@@ -1,6 +1,6 @@
 /** `--secret NAME=FILE`: what is read of files, and never of the command line, where others could see it. */
 import { Option } from 'commander';
-import { readSmallBytes } from '../node/small-file.ts';
+import { readSmallBytes } from '../node/os/small-file.ts';
 import { isValid } from '../protocols/schema/check.ts';
 import { MAX_SECRET_BYTES, SECRET_NAME_RULE, SecretName } from '../protocols/schema/secret.ts';
 import { CliError, EXIT } from './exit-codes.ts';

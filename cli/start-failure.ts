@@ -1,7 +1,7 @@
 /** Turns what stopped a node from starting into one clause and an exit code of its own. */
 
-import { formatHostPort } from '../node/addresses.ts';
 import type { NodeConfig } from '../node/config/config.ts';
+import { formatHostPort } from '../node/net/addresses.ts';
 import { CliError, EXIT, type ExitCode } from './exit-codes.ts';
 
 interface Clue {

@@ -21,7 +21,7 @@ import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { compileLauncher, HEADERS, SOURCES } from '../../node/launcher/compile.ts';
-import { VERSION } from '../../node/version.ts';
+import { VERSION } from '../../node/lib/version.ts';
 import { linkOnePass } from '../../predictor/onepass/tool.ts';
 import { manualPages } from '../manual.ts';
 import { makeProgram } from '../program.ts';

@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type { Environment } from '../../node/config/config.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
-import { searchPathOf } from '../../node/search-path.ts';
+import { searchPathOf } from '../../node/os/search-path.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
 import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/portrait.ts';
 import { profileSvg } from '../../predictor/onepass/profile-svg.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
-import { describeRace } from '../../node/rest/race-words.ts';
-import { describeReceipt } from '../../node/rest/receipt-words.ts';
+import { describeReceipt } from '../../node/present/slowdown-text.ts';
+import { describeRace } from '../../node/present/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';

@@ -3,9 +3,9 @@ import { type Command, Option } from 'commander';
 import { type Environment, type NodeConfig, readHost } from '../../node/config/config.ts';
 import { ConfigError, loadConfig, unknownVariables } from '../../node/config/load.ts';
 import { NODE_OPTIONS, type NodeOption } from '../../node/config/options.ts';
-import type { Daemon } from '../../node/daemon.ts';
-import { DaemonLog } from '../../node/daemon-log.ts';
-import { searchPathOf } from '../../node/search-path.ts';
+import type { Daemon } from '../../node/daemon/daemon.ts';
+import { DaemonLog } from '../../node/daemon/log.ts';
+import { searchPathOf } from '../../node/os/search-path.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { logsToJournal, withPriority } from '../journal.ts';
@@ -148,7 +148,7 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
   setFlagsFromString('--semi-space-growth-factor=1');
   const [{ default: pino }, { startDaemon }] = await Promise.all([
     import('pino'),
-    import('../../node/daemon.ts'),
+    import('../../node/daemon/daemon.ts'),
   ]);
   const isReadable = config.logFormat === 'pretty' || (config.logFormat === 'auto' && process.stderr.isTTY);
   const format = isReadable ? readableLine : undefined;

@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { packTar } from 'modern-tar';
 import type { Environment, NodeConfig } from '../../node/config/config.ts';
 import { nodeIn } from '../../node/doctor/listeners.ts';
-import { searchPathOf } from '../../node/search-path.ts';
+import { searchPathOf } from '../../node/os/search-path.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
 import { localNodeConfig } from '../local-node.ts';

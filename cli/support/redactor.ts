@@ -1,6 +1,6 @@
 /** Takes secrets out of text that goes to others: those that this machine has, wherever they stand, and what looks like one. */
 
-import { readSmallBytes } from '../../node/small-file.ts';
+import { readSmallBytes } from '../../node/os/small-file.ts';
 import { encodingOf } from '../../protocols/input/text.ts';
 
 const HIDDEN = '(hidden)';

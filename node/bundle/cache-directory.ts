@@ -8,8 +8,8 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readBootId } from '../procfs.ts';
-import { removeTree } from '../worker/remove-tree.ts';
+import { readBootId } from '../os/procfs.ts';
+import { removeTree } from '../worker/workspace/remove-tree.ts';
 
 export interface CachedBundle {
   readonly key: string;

@@ -5,9 +5,9 @@
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { formatBytes } from '../format.ts';
-import type { Clock, Logger } from '../ports.ts';
-import { Turns } from '../turns.ts';
+import { formatBytes } from '../lib/format.ts';
+import { Mutex } from '../lib/mutex.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import {
   type CachedBundle,
   newBundleDirectory,
@@ -49,8 +49,8 @@ export class BundleCache implements Bundles {
   readonly #deps: BundleCacheDependencies;
   /** Least recently used first. */
   readonly #slots = new Map<string, Slot>();
-  readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new Turns() }));
-  readonly #largestQueue = new Turns();
+  readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new Mutex() }));
+  readonly #largestQueue = new Mutex();
   readonly #stopping = new AbortController();
   #removals: Promise<void> = Promise.resolve();
   #root: string | null = null;

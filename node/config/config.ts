@@ -1,8 +1,8 @@
 import { homedir, hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { LogLevel } from '../../protocols/schema/fields.ts';
-import { DEFAULT_MESH_PORT } from '../addresses.ts';
 import type { ReserveSize } from '../disk/reserve.ts';
+import { DEFAULT_MESH_PORT } from '../net/addresses.ts';
 import type { UidRange } from '../worker/isolation/uid-range.ts';
 import { machineMemoryBytes } from '../worker/machine.ts';
 

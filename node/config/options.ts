@@ -14,11 +14,11 @@ import {
   NodeLabel,
 } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { formatHostPort, isHost, parseAnnounced, parseHostPort, parseListen } from '../addresses.ts';
-import { parseNetwork } from '../dial-rules.ts';
 import { BALLAST_BYTES } from '../disk/ballast.ts';
-import { checkJoin } from '../join-targets.ts';
 import { parseGeometry } from '../llc/geometry.ts';
+import { formatHostPort, isHost, parseAnnounced, parseHostPort, parseListen } from '../net/addresses.ts';
+import { parseNetwork } from '../net/dial-rules.ts';
+import { checkJoin } from '../net/join-targets.ts';
 import { DEFAULT_RUN_UIDS, formatUidRange } from '../worker/isolation/uid-range.ts';
 import { FIXED_DEFAULTS, type Host, MAX_VOTERS, type NodeConfig } from './config.ts';
 import {

@@ -3,8 +3,8 @@
  * applied; then it stands for the beginning of the log, of which only a tail stays for those that lag a little. Who lags
  * more brings the image of another member.
  */
-import { pause } from '../pause.ts';
-import type { Clock, Logger } from '../ports.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import type { RaftCore } from './core.ts';
 import { entryBytes } from './log.ts';
 import { type Image, type LogStore, LogStoreError } from './log-store.ts';

@@ -11,7 +11,7 @@
  */
 
 import type { Outcome } from '../../protocols/schema/outcome.ts';
-import type { Cancel } from '../ports.ts';
+import type { Cancel } from '../lib/ports.ts';
 import type { ImagePart } from './images.ts';
 import type { PeerObjection } from './objections.ts';
 

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Logger } from '../ports.ts';
+import type { Logger } from '../lib/ports.ts';
 import type { Room } from './reserve.ts';
 import type { ReadSpace } from './space.ts';
 

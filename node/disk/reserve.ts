@@ -2,7 +2,7 @@
  * The part of the disk that a node keeps for its own log. Below it nothing large is begun: no run, no upload. Whoever
  * writes there meanwhile (programs, other users of the disk) is looked at again and again.
  */
-import type { Cancel, Clock, Logger } from '../ports.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Ballast } from './ballast.ts';
 import { type DiskSpace, mebibytes, type ReadSpace } from './space.ts';
 

@@ -2,12 +2,12 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tokenFault } from '../../protocols/schema/token.ts';
-import { isLoopback } from '../addresses.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { formatDuration } from '../config/values.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
+import { isLoopback } from '../net/addresses.ts';
+import { readSmallFile } from '../os/small-file.ts';
 import { certificateTrouble, loadTls, TlsError } from '../rest/tls.ts';
-import { readSmallFile } from '../small-file.ts';
 import { type Finding, finding } from './finding.ts';
 
 const OTHERS = 0o077;

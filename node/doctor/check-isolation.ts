@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
 import type { NativeLauncher } from '../launcher/native-launcher.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import { resolveProgram } from '../worker/command.ts';
 import { openIsolation, UNFILTERED } from '../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../worker/isolation/run-user.ts';

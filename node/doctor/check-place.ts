@@ -3,6 +3,10 @@ import { constants } from 'node:fs';
 import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
+import type { NodeConfig } from '../config/config.ts';
+import { judgeRoom } from '../disk/reserve.ts';
+import { mebibytes, readSpace } from '../disk/space.ts';
+import { hostsHere, placesOf, whyCutOff } from '../membership/reach.ts';
 import {
   DEFAULT_MESH_PORT,
   formatHostPort,
@@ -10,12 +14,8 @@ import {
   hostOf,
   isLoopback,
   portOf,
-} from '../addresses.ts';
-import type { NodeConfig } from '../config/config.ts';
-import { judgeRoom } from '../disk/reserve.ts';
-import { mebibytes, readSpace } from '../disk/space.ts';
-import { hostsHere, placesOf, whyCutOff } from '../membership/reach.ts';
-import { liesNoExec } from '../no-exec.ts';
+} from '../net/addresses.ts';
+import { liesNoExec } from '../os/no-exec.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 import { holderOf, listenersOf, nodeIn } from './listeners.ts';
 

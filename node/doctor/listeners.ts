@@ -1,7 +1,7 @@
 /** Who has a data directory, and who listens where, as the kernel tells it (proc_locks(5), proc_pid_net(5)). */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { HostPort } from '../addresses.ts';
+import type { HostPort } from '../net/addresses.ts';
 
 export interface Listener extends HostPort {
   /** Of its socket. */

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { quoted } from '../bundle/member.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
-import { formatBytes } from '../format.ts';
+import { formatBytes } from '../lib/format.ts';
 
 /** A problem that the author of the function, or the operator, can fix. */
 export class DependencyError extends Error {}

@@ -6,7 +6,7 @@ import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText } from '../bundle/text.ts';
-import { orNull } from '../or-null.ts';
+import { orNull } from '../lib/or-null.ts';
 import { DependencyError } from './inputs.ts';
 import type { InstallerSettings } from './job.ts';
 

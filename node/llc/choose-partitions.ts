@@ -1,7 +1,7 @@
 /** What holds the runs of this node to their ways: resctrl, an emulation of it, or accounts alone. */
 import { access, constants } from 'node:fs/promises';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import type { PoolLimits } from './allocation/types.ts';
 import { EmulatedResctrl } from './emulator/emulator.ts';
 import { machineLike } from './emulator/machine.ts';

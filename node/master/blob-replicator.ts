@@ -5,9 +5,9 @@
 
 import { type Answer, fail } from '../../protocols/schema/outcome.ts';
 import type { Configuration, NodeId } from '../consensus/types.ts';
+import type { Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Logger } from '../ports.ts';
-import { storeOnMajority } from './majority.ts';
+import { storeOnMajority } from './quorum.ts';
 
 export interface BlobReplicatorDependencies {
   readonly self: NodeId;

@@ -13,54 +13,54 @@ import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { RunHistory } from '../history/run-history.ts';
+import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
 import type { KeyRing } from '../secrets/key-ring.ts';
 import type { Tables } from '../state/tables.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import { Admission } from './admission.ts';
-import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
-import { ArchiveWriter } from './archive/writer.ts';
-import { ArrayController } from './arrays/controller.ts';
-import { ArrayService } from './arrays/service.ts';
-import { Autopilot, type AutopilotOptions } from './autopilot.ts';
-import { BackgroundProfiler, type BackgroundProfilerOptions } from './background-profiler.ts';
-import { BenchmarkService } from './benchmark-service.ts';
-import { BlobReplicator } from './blob-replicator.ts';
-import { Courier, type CourierDependencies } from './courier.ts';
-import { type DeletedTask, deleteTask } from './delete-task.ts';
-import { Dispatcher, type DispatcherDependencies } from './dispatcher.ts';
-import { LevelRaiser } from './feature-level.ts';
-import { FileService, type FileServiceOptions } from './files/file-service.ts';
-import { OutputIntake } from './files/output-intake.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,
   putFoundingToken,
-} from './founding-token.ts';
+} from './access/founding-token.ts';
+import { SecretService } from './access/secret-service.ts';
+import { TenantService } from './access/tenant-service.ts';
+import { TokenService } from './access/token-service.ts';
+import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
+import { ArchiveWriter } from './archive/writer.ts';
+import { ArrayController } from './arrays/controller.ts';
+import { ArrayService } from './arrays/service.ts';
+import { BlobReplicator } from './blob-replicator.ts';
+import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
+import { LevelRaiser } from './cluster/feature-level.ts';
+import { JoinHandler } from './cluster/join-handler.ts';
+import { LeaderTransfer } from './cluster/leader-transfer.ts';
+import { FileService, type FileServiceOptions } from './files/file-service.ts';
+import { OutputIntake } from './files/output-intake.ts';
 import type { BuildServiceOptions } from './functions/build-service.ts';
+import { type DeletedTask, deleteTask } from './functions/delete-task.ts';
 import { createFunctions, type Functions } from './functions/index.ts';
+import { TaskService } from './functions/task-service.ts';
+import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
+import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
-import { Reconciler } from './reconciler.ts';
-import { ReportDesk } from './report-desk.ts';
 import type { Deed } from './requests.ts';
-import { Retention } from './retention.ts';
-import { RunService } from './run-service.ts';
-import { RunTraces } from './run-traces.ts';
-import { ScheduleService } from './schedule-service.ts';
-import { Scheduler, type SchedulerDependencies } from './scheduler.ts';
-import { Stragglers } from './stragglers.ts';
-import { Succession } from './succession.ts';
-import { TaskService } from './task-service.ts';
-import { TenantService } from './tenant-service.ts';
-import { Timekeeper } from './timekeeper.ts';
-import { TokenService } from './token-service.ts';
-import { Trainer } from './trainer.ts';
-import { Vault } from './vault.ts';
-import { WayPlanner } from './way-planner.ts';
-import { WebhookService } from './webhook-service.ts';
+import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
+import { Reconciler } from './runs/reconciler.ts';
+import { ReportHandler } from './runs/report-handler.ts';
+import { Retention } from './runs/retention.ts';
+import { RunService } from './runs/run-service.ts';
+import { RunTraces } from './runs/run-traces.ts';
+import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduling-loop.ts';
+import { Speculation } from './runs/speculation.ts';
+import { Trainer } from './sizing/trainer.ts';
+import { WayPlanner } from './sizing/way-planner.ts';
+import { CronRunner } from './triggers/cron-runner.ts';
+import { ScheduleService } from './triggers/schedule-service.ts';
+import { WebhookSender, type WebhookSenderDependencies } from './triggers/webhook-sender.ts';
+import { WebhookService } from './triggers/webhook-service.ts';
 
 export interface MasterOptions
   extends FoundingTokenOptions,
@@ -73,7 +73,7 @@ export interface MasterOptions
   readonly maxUploadBytes: number;
 }
 
-export interface MasterDependencies extends Pick<CourierDependencies, 'post' | 'eventOf'> {
+export interface MasterDependencies extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly tables: Tables;
   readonly history: RunHistory;
@@ -97,19 +97,19 @@ export interface MasterDependencies extends Pick<CourierDependencies, 'post' | '
 export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
-  readonly #reportDesk: ReportDesk;
+  readonly #reportDesk: ReportHandler;
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
   readonly #autopilot: Autopilot;
   readonly #levelRaiser: LevelRaiser;
   readonly #retention: Retention;
   readonly archiver: Archiver;
-  readonly #stragglers: Stragglers;
-  readonly succession: Succession;
+  readonly #stragglers: Speculation;
+  readonly succession: LeaderTransfer;
   readonly #putFoundingToken: () => Promise<void>;
-  readonly admission: Admission;
-  readonly #vault: Vault;
-  readonly scheduler: Scheduler;
+  readonly admission: JoinHandler;
+  readonly #vault: SecretService;
+  readonly scheduler: SchedulingLoop;
   readonly tasks: TaskService;
   readonly files: FileService;
   readonly functions: Functions;
@@ -122,9 +122,9 @@ export class Master {
   readonly #backgroundProfiler: BackgroundProfiler;
   readonly tokens: TokenService;
   readonly tenants: TenantService;
-  readonly timekeeper: Timekeeper;
+  readonly timekeeper: CronRunner;
   readonly schedules: ScheduleService;
-  readonly courier: Courier;
+  readonly courier: WebhookSender;
   readonly webhooks: WebhookService;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
@@ -146,16 +146,16 @@ export class Master {
     // Of this master, though its node may lead again later: what is left of it then must not speak for the next.
     const own = consensus.status().term;
     const term = (): number => own;
-    const vault = new Vault({ ...dependencies, self: mesh.id, configuration, term, call, propose });
+    const vault = new SecretService({ ...dependencies, self: mesh.id, configuration, term, call, propose });
     this.#vault = vault;
     const slowdowns: DispatcherDependencies['slowdowns'] = (...run) => this.planner.slowdowns(...run);
-    const expected: SchedulerDependencies['expected'] = (...run) => this.planner.expected(...run);
+    const expected: SchedulingLoopDependencies['expected'] = (...run) => this.planner.expected(...run);
     const dispatcher = new Dispatcher({
       ...dependencies,
       ...{ propose, call, vault, term, slowdowns },
       waiting: (...run) => expected(...run)?.waiting ?? 0,
     });
-    this.scheduler = new Scheduler(options, {
+    this.scheduler = new SchedulingLoop(options, {
       ...dependencies,
       ...{ self: mesh.id, dispatcher, propose, term, expected },
       backpressure: () => this.archiver.backpressure,
@@ -198,25 +198,25 @@ export class Master {
     });
     const outputs = new OutputIntake(options, { ...dependencies, replicate, files: this.files });
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
-    this.#reportDesk = new ReportDesk({
+    this.#reportDesk = new ReportHandler({
       ...dependencies,
       ...{ propose, replicate, mayMove, outputs },
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
-    this.#stragglers = new Stragglers({ ...dependencies, scheduler: this.scheduler, vault });
+    this.#stragglers = new Speculation({ ...dependencies, scheduler: this.scheduler, vault });
     const { tracing } = dependencies;
     this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
     this.#autopilot = new Autopilot(options, dependencies);
     this.#retention = new Retention(options, { ...dependencies, propose });
     this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
-    this.succession = new Succession(dependencies);
-    this.admission = new Admission({ ...dependencies, propose });
+    this.succession = new LeaderTransfer(dependencies);
+    this.admission = new JoinHandler({ ...dependencies, propose });
     this.#putFoundingToken = () => putFoundingToken(options, { ...dependencies, self: mesh.id, propose });
     this.tokens = new TokenService({ ...dependencies, propose });
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
-    this.timekeeper = new Timekeeper({ ...dependencies, runs: this.runs, propose });
+    this.timekeeper = new CronRunner({ ...dependencies, runs: this.runs, propose });
     this.schedules = new ScheduleService({ ...dependencies, timekeeper: this.timekeeper, propose });
-    this.courier = new Courier({ ...dependencies, vault, propose });
+    this.courier = new WebhookSender({ ...dependencies, vault, propose });
     this.webhooks = new WebhookService({ ...dependencies, courier: this.courier, vault, propose });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
   }

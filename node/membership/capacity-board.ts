@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../ports.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 const SILENCE_MS = 5_000;
 /** Starts of one node that are remembered as over. */

@@ -4,9 +4,9 @@
  * cluster knows it.
  */
 import { lookup, resolveSrv } from 'node:dns/promises';
-import { formatHostPort } from '../addresses.ts';
-import { type DnsName, LAN, parseDnsName } from '../join-targets.ts';
-import type { Logger } from '../ports.ts';
+import type { Logger } from '../lib/ports.ts';
+import { formatHostPort } from '../net/addresses.ts';
+import { type DnsName, LAN, parseDnsName } from '../net/join-targets.ts';
 
 /** Larger clusters are found by some of their members. */
 const MOST_ANSWERS = 64;

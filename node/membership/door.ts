@@ -3,7 +3,7 @@ import type { Known, TokenCredential } from '../../protocols/proof/index.ts';
 import { joinCredential, joinKey } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { faultOf } from '../state/tokens.ts';
 

@@ -2,11 +2,11 @@
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { KnownPeer, NewMember } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { type BackOffRange, backOff, spread } from '../back-off.ts';
 import type { NodeId } from '../consensus/types.ts';
+import { type BackOffRange, backOff, spread } from '../lib/back-off.ts';
+import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
+import { isTokenFault } from '../lib/token-advice.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Cancel, Clock, Logger, Random } from '../ports.ts';
-import { isTokenFault } from '../token-advice.ts';
 import type { Candidate } from './discovery.ts';
 
 const RETRY: BackOffRange = { firstMs: 250, longestMs: 5_000 };

@@ -13,7 +13,7 @@ import {
 } from '../../protocols/schema/features.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { StartError } from '../daemon-checks.ts';
+import { StartError } from '../daemon/preflight.ts';
 import type { Tables } from '../state/tables.ts';
 import type { CapacityBoard } from './capacity-board.ts';
 

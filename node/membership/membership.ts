@@ -14,8 +14,8 @@ import type { JoinRequest, JoinResponse, ShownProof } from '../../protocols/sche
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
+import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Cancel, Clock, Logger, Random } from '../ports.ts';
 import type { Tables } from '../state/tables.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { type ClusterIdentity, loadIdentity, saveIdentity } from './cluster-identity.ts';

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeDurably } from '../durable-file.ts';
+import { writeDurably } from '../os/durable-file.ts';
 
 /** Records the loss, because a start that fails leaves a new, empty log behind. */
 const markerIn = (dataDir: string): string => join(dataDir, 'missing-log');

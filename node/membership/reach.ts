@@ -1,8 +1,8 @@
 /** Whether other machines can reach this node by the addresses that it tells them. */
 import { hostname, networkInterfaces } from 'node:os';
-import { hostOf, isLoopback, parseTarget, portOf } from '../addresses.ts';
-import { isPlain } from '../join-targets.ts';
 import type { Mesh } from '../mesh/types.ts';
+import { hostOf, isLoopback, parseTarget, portOf } from '../net/addresses.ts';
+import { isPlain } from '../net/join-targets.ts';
 import type { Tables } from '../state/tables.ts';
 
 /** Where a node of this cluster is said to be. */

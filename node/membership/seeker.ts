@@ -4,8 +4,8 @@
  * has found a master tells it its own address, and is known to all again.
  */
 import type { ConsensusStatus } from '../consensus/types.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Cancel, Clock, Logger } from '../ports.ts';
 import type { Discovery } from './discovery.ts';
 
 const LOOK_PERIOD_MS = 5_000;

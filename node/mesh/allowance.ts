@@ -1,5 +1,5 @@
 /** How often each of many may do something: so many times at once, then so many a second (a token bucket each). */
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 
 /** Keys remembered at most; the longest unused is forgotten first. */
 const MAX_KEYS = 4096;

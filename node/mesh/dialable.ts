@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { type DialRules, tcpEnd } from '../dial-rules.ts';
+import { type DialRules, tcpEnd } from '../net/dial-rules.ts';
 
 /** The IP addresses of a name; rejects when it has none. */
 export type Resolve = (name: string) => Promise<readonly string[]>;

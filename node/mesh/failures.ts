@@ -1,7 +1,7 @@
 /** Errors of streams and of libp2p, as what callers of the mesh are told. */
 import type { ProofRefusal } from '../../protocols/schema/messages.ts';
 import { WireError, type WireErrorCode } from '../../protocols/wire/error.ts';
-import { isTokenFault, TOKEN_ADVICE } from '../token-advice.ts';
+import { isTokenFault, TOKEN_ADVICE } from '../lib/token-advice.ts';
 import type { JoinFailure, MeshFailure } from './types.ts';
 
 const MESH_CODES: Readonly<Record<WireErrorCode, MeshFailure['code']>> = {

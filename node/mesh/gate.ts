@@ -9,7 +9,7 @@
  */
 import type { ConnectionGater, MultiaddrConnection, PeerId } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import { Allowance } from './allowance.ts';
 import { FairRoom } from './fair-room.ts';
 import { MAX_HANDSHAKES, MAX_STRANGERS } from './libp2p-settings.ts';

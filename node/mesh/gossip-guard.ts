@@ -5,7 +5,7 @@
  */
 import { MAX_MESSAGE_BYTES } from '../../protocols/gossip/index.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../ports.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { Allowance } from './allowance.ts';
 
 /** A message costs one, and one more for each of these. */

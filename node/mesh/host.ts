@@ -5,7 +5,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { DialRules } from '../dial-rules.ts';
+import type { DialRules } from '../net/dial-rules.ts';
 import { dialable } from './dialable.ts';
 import type { Gate } from './gate.ts';
 import type { GossipGuard } from './gossip-guard.ts';

@@ -5,7 +5,7 @@
 import type { Logger as Libp2pLogger, PeerId, PeerInfo } from '@libp2p/interface';
 import { mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 
 /** Its own, so that other programs on libp2p are not taken for nodes. */
 const SERVICE = '_fsched._udp.local';

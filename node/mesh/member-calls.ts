@@ -10,7 +10,7 @@ import { Sha256 } from '../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import { ControlCalls } from './control-calls.ts';
 import { asMeshFailure } from './failures.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';

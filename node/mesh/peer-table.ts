@@ -4,7 +4,7 @@ import type { Connection } from '@libp2p/interface';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
 import type { PeerView } from '../../protocols/schema/views.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 
 /** One peer: a member, or a stranger that is connected. */
 export class Peer {

@@ -2,9 +2,9 @@
 import type { Connection } from '@libp2p/interface';
 import { LinkSender } from '../../protocols/link/client.ts';
 import { FrameKind, LINK_PROTOCOL, MAX_PAYLOAD_BYTES } from '../../protocols/link/index.ts';
-import { type BackOffRange, backOff } from '../back-off.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../ports.ts';
+import { type BackOffRange, backOff } from '../lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { openStream } from './open-stream.ts';
 
 /** A member that doesn't know us yet refuses the link: soon again, then more seldom. */

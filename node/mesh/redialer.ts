@@ -1,7 +1,8 @@
 /** Tries for ever to reach the members that this node lost, ever more seldom, each node at its own moments. */
-import { type BackOffRange, backOff } from '../back-off.ts';
+
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Random } from '../ports.ts';
+import { type BackOffRange, backOff } from '../lib/back-off.ts';
+import type { Cancel, Clock, Random } from '../lib/ports.ts';
 
 const DELAY: BackOffRange = { firstMs: 250, longestMs: 15_000 };
 /** A connection that lasted so long was a real one: the count of tries starts anew. */

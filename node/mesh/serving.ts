@@ -24,7 +24,7 @@ import type {
 } from '../../protocols/schema/messages.ts';
 import { ByteBudget } from '../../protocols/wire/budget.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import type { ConnectionWatch } from './connection-watch.ts';
 import type { Gate } from './gate.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';

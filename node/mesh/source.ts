@@ -1,6 +1,6 @@
 /** Where a connection comes from: what strangers are counted by. */
 import type { Multiaddr } from '@multiformats/multiaddr';
-import { networkOf } from '../addresses.ts';
+import { networkOf } from '../net/addresses.ts';
 
 /** An IPv4 address, or the /64 of an IPv6 address. */
 export function sourceOf({ remoteAddr }: { readonly remoteAddr: Multiaddr }): string {

@@ -3,7 +3,7 @@
  * makes two processes with one peer id, and so one vote that is given twice. What each tells of its start tells them
  * apart; that both live is only believed when it is shown.
  */
-import type { Clock, Random } from '../ports.ts';
+import type { Clock, Random } from '../lib/ports.ts';
 
 export interface Start {
   readonly atMs: number;

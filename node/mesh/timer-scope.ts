@@ -1,4 +1,4 @@
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 
 /** A clock whose timers all end with their owner: none is left to keep the process, or a test, waiting. */
 export class TimerScope implements Clock {

@@ -5,7 +5,7 @@
  */
 import type { Connection } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import { type PeerTable, remoteAddress } from './peer-table.ts';
 import { isOlder, judge, type Start } from './starts.ts';
 

@@ -4,8 +4,8 @@
  * who shares an address with them; peer ids are free and count nothing.
  */
 
-import { pause } from '../pause.ts';
-import type { Cancel, Clock, Logger } from '../ports.ts';
+import { pause } from '../lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 const FIRST_DELAY_MS = 250;
 /** Less than the time in which a proof must be over. */

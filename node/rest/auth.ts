@@ -7,7 +7,7 @@ import { isIP, type Socket } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Scope } from '../../protocols/schema/token.ts';
-import { unbracket } from '../addresses.ts';
+import { unbracket } from '../net/addresses.ts';
 import type { RestBackend } from './backend.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';

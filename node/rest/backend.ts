@@ -20,11 +20,13 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { ArrayView } from '../arrays/view.ts';
 import type { Room } from '../disk/reserve.ts';
+import type { Cancel } from '../lib/ports.ts';
+import type { TenantView } from '../master/access/tenant-service.ts';
+import type { KnownToken, MadeToken } from '../master/access/token-service.ts';
 import type { ArrayService } from '../master/arrays/service.ts';
-import type { DeletedTask } from '../master/delete-task.ts';
+import type { DeletedTask } from '../master/functions/delete-task.ts';
 import type { Functions } from '../master/functions/index.ts';
 import type { QualifiedName } from '../master/names.ts';
-import type { Receipt } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
   Deed,
@@ -36,13 +38,11 @@ import type {
   Upload,
   WebhookRequest,
 } from '../master/requests.ts';
-import type { ScheduleView } from '../master/schedule-service.ts';
-import type { Wait } from '../master/scheduler.ts';
-import type { TenantView } from '../master/tenant-service.ts';
-import type { KnownToken, MadeToken } from '../master/token-service.ts';
-import type { TrainingView } from '../master/trainer.ts';
-import type { WebhookView } from '../master/webhook-service.ts';
-import type { Cancel } from '../ports.ts';
+import type { Wait } from '../master/runs/scheduling-loop.ts';
+import type { Receipt } from '../master/sizing/slowdown-estimate.ts';
+import type { TrainingView } from '../master/sizing/trainer.ts';
+import type { ScheduleView } from '../master/triggers/schedule-service.ts';
+import type { WebhookView } from '../master/triggers/webhook-service.ts';
 import type { BearerFault, Principal } from './principal.ts';
 import type { Cursor } from './schemas/pages.ts';
 

@@ -5,8 +5,8 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { isLoopback, networkOf } from '../addresses.ts';
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
+import { isLoopback, networkOf } from '../net/addresses.ts';
 import type { DoorDependencies } from './auth.ts';
 import { ApiError, answerOf } from './errors.ts';
 

@@ -3,8 +3,8 @@
  * client has not taken yet: who reads too slowly is told what it missed, or ended by `pace.ts`, and resumes by that id.
  */
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
-import { pause } from '../pause.ts';
-import type { Cancel, Clock } from '../ports.ts';
+import { pause } from '../lib/pause.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 import type { EventFeed, RestBackend } from './backend.ts';
 import { ApiError } from './errors.ts';
 import { toJson } from './json.ts';

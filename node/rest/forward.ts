@@ -7,7 +7,7 @@
 import type { Duplex, Readable } from 'node:stream';
 import { Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Cancel, Clock, Logger, Random } from '../ports.ts';
+import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { ApiError, JSON_TOO_LARGE, noMaster } from './errors.ts';
 import { hasBody, isRead, loggable } from './http-headers.ts';

@@ -3,7 +3,7 @@
  * the answer that explains it; so the rest is read and thrown away for a bounded while.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 
 export function drainRest(request: IncomingMessage, clock: Clock, lingerMs: number): void {
   if (request.complete) return;

@@ -1,8 +1,8 @@
 /** Callers on this machine who need no token: the users whom the operator trusts anyway, known by their sockets. */
 import type { Socket } from 'node:net';
 import { userInfo } from 'node:os';
-import { orNull } from '../or-null.ts';
-import type { SocketOwners } from '../socket-owners.ts';
+import { orNull } from '../lib/or-null.ts';
+import type { SocketOwners } from '../os/socket-owners.ts';
 
 const ROOT = 0;
 /** What the kernel shows of users that the daemon's user namespace doesn't know (user_namespaces(7)). */

@@ -1,6 +1,6 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
-import type { Cancel } from '../ports.ts';
+import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
 import { countRuns } from './run-metrics.ts';
 

@@ -3,8 +3,8 @@
  * to ask again; when it takes longer, something is wrong, and they are told so at once.
  */
 import type { FastifyReply } from 'fastify';
-import { pause } from '../pause.ts';
-import type { Cancel, Clock } from '../ports.ts';
+import { pause } from '../lib/pause.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import type { RestOptions } from './options.ts';
 import { clientSignal } from './routes/context.ts';

@@ -4,7 +4,7 @@
  * does: while we are the ones who don't read or have nothing to say, no time passes.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 
 export interface PaceOptions {
   /** In this time, bytes of `slowestBytesPerSecond` have to come, or go. */

@@ -1,5 +1,5 @@
 /** Work that lasts as long as a client waits for it, in one request or in a series of them. */
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 
 /** A job is cancelled if its client does not poll again within this time. */
 export const POLL_GRACE_MS = 30_000;

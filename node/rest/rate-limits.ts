@@ -6,7 +6,7 @@
 import rateLimit from '@fastify/rate-limit';
 import type { FastifyRequest } from 'fastify';
 import type { NodeId } from '../../protocols/schema/fields.ts';
-import { networkOf } from '../addresses.ts';
+import { networkOf } from '../net/addresses.ts';
 import { ApiError } from './errors.ts';
 import type { App } from './routes/context.ts';
 

@@ -1,7 +1,7 @@
 /** Requests as parts of traces (https://www.w3.org/TR/trace-context/). */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { readTraceParent, type TraceParent, traceIdOf } from '../../protocols/schema/trace.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { isRead } from './http-headers.ts';
 

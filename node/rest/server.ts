@@ -7,8 +7,8 @@ import { createServer as createHttpsServer, type Server as HttpsServer } from 'n
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '../../protocols/schema/fields.ts';
-import { unbracket } from '../addresses.ts';
-import type { Cancel, Clock, Logger, Random } from '../ports.ts';
+import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
+import { unbracket } from '../net/addresses.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { answerBrokenRequest, buildApp } from './app.ts';
 import type { DoorDependencies } from './auth.ts';

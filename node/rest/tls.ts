@@ -1,7 +1,7 @@
 /** The certificate that REST shows: read from files, checked before it is shown, watched for its end. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { readSmallFile } from '../small-file.ts';
+import { readSmallFile } from '../os/small-file.ts';
 
 export interface TlsFiles {
   /** Certificate in PEM, followed by those that vouch for it. */

@@ -4,7 +4,7 @@
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import type { RestOptions } from './options.ts';
 import { idempotencyKey } from './routes/context.ts';
 

@@ -1,6 +1,6 @@
 /** Why a run has so many ways, in words. Pure. */
 import type { Run } from '../../protocols/schema/run.ts';
-import { plural } from '../format.ts';
+import { plural } from '../lib/format.ts';
 
 /** A clause, which also tells what the run would have had alone; null: of a benchmark, which names its ways. */
 export function whyWays({ spec, assignment, result }: Run): string | null {

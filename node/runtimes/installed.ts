@@ -4,8 +4,8 @@ import { access, constants, readFile } from 'node:fs/promises';
 import { homedir, machine } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
-import { orNull } from '../or-null.ts';
-import { USUAL_PATH } from '../search-path.ts';
+import { orNull } from '../lib/or-null.ts';
+import { USUAL_PATH } from '../os/search-path.ts';
 import { programPath } from './programs.ts';
 import type { InstalledRuntime, InstalledRuntimes } from './types.ts';
 

@@ -6,8 +6,8 @@ import { readFile } from 'node:fs/promises';
 import Type from 'typebox';
 import { check } from '../../protocols/schema/check.ts';
 import { KEY_BYTES, type KeyId } from '../../protocols/schema/secret.ts';
-import { writeDurably } from '../durable-file.ts';
-import { Turns } from '../turns.ts';
+import { Mutex } from '../lib/mutex.ts';
+import { writeDurably } from '../os/durable-file.ts';
 import { keyIdOf } from './sealing.ts';
 
 /** Of what lies on disk; a change of the format takes the next and goes on reading this. */
@@ -27,7 +27,7 @@ export class KeyRing {
   readonly #file: string;
   #keys: Keys;
   /** Each change is made of what the one before it left. */
-  readonly #changes = new Turns();
+  readonly #changes = new Mutex();
 
   private constructor(file: string, keys: Keys) {
     this.#file = file;

@@ -17,9 +17,10 @@ import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
 import { expiredRun } from '../history/lookup.ts';
 import type { RunHistory } from '../history/run-history.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Signal } from '../lib/signal.ts';
 import type { Master } from '../master/master.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule } from '../master/names.ts';
-import { receiptOf } from '../master/receipt.ts';
 import type {
   BenchmarkRequest,
   ExplainRequest,
@@ -27,13 +28,13 @@ import type {
   SubmitRequest,
   Upload,
 } from '../master/requests.ts';
-import { taskOf } from '../master/run-service.ts';
-import { type ScheduleView, viewSchedule } from '../master/schedule-service.ts';
-import { taskEvidence, viewDrift } from '../master/way-planner.ts';
-import { viewWebhooks } from '../master/webhook-service.ts';
+import { taskOf } from '../master/runs/run-service.ts';
+import { receiptOf } from '../master/sizing/slowdown-estimate.ts';
+import { taskEvidence, viewDrift } from '../master/sizing/way-planner.ts';
+import { type ScheduleView, viewSchedule } from '../master/triggers/schedule-service.ts';
+import { viewWebhooks } from '../master/triggers/webhook-service.ts';
 import { REMOVED } from '../membership/membership.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Cancel, Clock } from '../ports.ts';
 import type {
   Authority,
   EventFeed,
@@ -47,19 +48,18 @@ import type {
   TaskView,
 } from '../rest/backend.ts';
 import { failureToError } from '../rest/errors.ts';
-import type { Signal } from '../signal.ts';
 import type { Tables } from '../state/tables.ts';
 import { numbered } from '../state/task-versions.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { BlobKeeper } from '../store/blob-keeper.ts';
 import { type BackupDependencies, openBackup } from './backup.ts';
-import type { Bearers } from './bearers.ts';
 import { type ClusterViewDependencies, viewCluster } from './cluster-view.ts';
+import { progressOf } from './events/run-progress.ts';
 import { setLogLevel } from './log-level.ts';
 import { listRuns } from './run-list.ts';
 import { RunOutput, readOutput } from './run-output.ts';
-import { progressOf } from './run-progress.ts';
 import type { RunWatch } from './run-watch.ts';
+import type { TokenAuthenticator } from './token-auth.ts';
 
 export interface BackendOptions {
   readonly name: string;
@@ -82,7 +82,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly watch: RunWatch;
   readonly events: EventFeed;
   readonly host: ModelHost;
-  readonly bearers: Pick<Bearers, 'bearer' | 'nodePrincipal'>;
+  readonly bearers: Pick<TokenAuthenticator, 'bearer' | 'nodePrincipal'>;
   readonly isRemoved: () => boolean;
   /** For how long at most the tables have missed what was committed, ms; null: that isn't known. */
   readonly staleMs: () => number | null;

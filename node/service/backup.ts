@@ -4,11 +4,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Consensus } from '../consensus/types.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
+import { VERSION } from '../lib/version.ts';
 import { type BackupFile, writeBackup } from '../recovery/backup-file.ts';
 import type { Tables } from '../state/tables.ts';
 import type { BlobKeeper } from '../store/blob-keeper.ts';
-import { VERSION } from '../version.ts';
 
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;

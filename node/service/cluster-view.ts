@@ -2,13 +2,13 @@
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../protocols/schema/views.ts';
-import { hostOf, isLoopback } from '../addresses.ts';
 import { OBJECTIONS } from '../consensus/objections.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
+import type { Clock } from '../lib/ports.ts';
 import type { CapacityBoard } from '../membership/capacity-board.ts';
 import { silenceMs } from '../membership/pace.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Clock } from '../ports.ts';
+import { hostOf, isLoopback } from '../net/addresses.ts';
 import type { Tables } from '../state/tables.ts';
 import type { ApplyResult } from '../state/types.ts';
 

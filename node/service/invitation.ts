@@ -1,11 +1,11 @@
 /** `worker/add`: asks a node that runs and waits to leave its own empty cluster and join this one. */
 import type { KnownPeer, Member } from '../../protocols/schema/member.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
-import { parseTarget } from '../addresses.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 import type { Master } from '../master/master.ts';
 import type { JoinFailure, Mesh } from '../mesh/types.ts';
-import { pause } from '../pause.ts';
-import type { Clock, Logger } from '../ports.ts';
+import { parseTarget } from '../net/addresses.ts';
 import type { Tables } from '../state/tables.ts';
 
 export interface InvitationDependencies {

@@ -7,9 +7,9 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../protocols/schema/run.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { RunHistory } from '../history/run-history.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { pause } from '../pause.ts';
-import type { Clock } from '../ports.ts';
 import type { OutputChunk } from '../rest/output-frames.ts';
 
 const POLL_MS = 200;

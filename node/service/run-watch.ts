@@ -1,7 +1,7 @@
 /** Waits for runs to end, by watching the tables: it goes on working when this node stops being master. */
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 import type { Tables } from '../state/tables.ts';
 
 type Waiter = (failure: ApiFailure | null) => void;

@@ -17,7 +17,7 @@ import type { Profile, Task } from '../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { NodeId, Restoration, StateMachine } from '../consensus/types.ts';
-import type { Cancel } from '../ports.ts';
+import type { Cancel } from '../lib/ports.ts';
 import { ActiveRuns } from './active-runs.ts';
 import { ArchiveTable, revisionsOf, withoutFiles } from './archive.ts';
 import { ArrayTable } from './arrays.ts';

@@ -6,8 +6,8 @@ import type { BlobShelf, IngestFailure, WritableShelf } from '../../protocols/bl
 import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { isFull } from '../disk/space.ts';
-import { renameDurably } from '../durable-file.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
+import type { Clock, Logger, Random } from '../lib/ports.ts';
+import { renameDurably } from '../os/durable-file.ts';
 import { BlobWriteError, isErrno, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
 import { IntactBlobs, marksOf } from './intact-blobs.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { Turns } from '../turns.ts';
+import { Mutex } from '../lib/mutex.ts';
 import type { HashReply, HashRequest } from './hash-pool.ts';
 
 const READ_BYTES = 1024 * 1024;
@@ -22,7 +22,7 @@ async function answer(request: HashRequest): Promise<HashReply> {
 }
 
 function serve(port: MessagePort): void {
-  const turns = new Turns();
+  const turns = new Mutex();
   port.on('message', (request: HashRequest) => {
     void turns.take(async () => port.postMessage(await answer(request)));
   });

@@ -20,7 +20,7 @@ import {
   type StoredLog,
 } from '../consensus/log-store.ts';
 import type { Entry } from '../consensus/types.ts';
-import { Turns } from '../turns.ts';
+import { Mutex } from '../lib/mutex.ts';
 import { damaged, foreign, openFailure, storeFailure } from './log-errors.ts';
 import {
   BASE_KEY,
@@ -164,7 +164,7 @@ class LevelLogStore implements LogStore {
   readonly #directory: string;
   readonly #mark: LogMark;
   /** The database works in several threads: of two batches that are both under way either may come first. */
-  readonly #turns = new Turns();
+  readonly #turns = new Mutex();
   #head: Head;
   #base: Base;
   #closed = false;

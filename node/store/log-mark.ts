@@ -11,7 +11,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { decodeHardState, encodeHardState } from '../consensus/codec.ts';
 import type { HardState } from '../consensus/types.ts';
-import { writeDurably } from '../durable-file.ts';
+import { writeDurably } from '../os/durable-file.ts';
 import { isErrno } from './blob-file.ts';
 
 export interface Progress {

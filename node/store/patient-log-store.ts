@@ -13,9 +13,9 @@ import {
   type LogWrite,
   type StoredLog,
 } from '../consensus/log-store.ts';
-import { pause } from '../pause.ts';
-import type { Clock, Logger } from '../ports.ts';
-import { Turns } from '../turns.ts';
+import { Mutex } from '../lib/mutex.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
 
 export interface PatientLogStoreDependencies {
   readonly open: () => Promise<LogStore>;
@@ -47,7 +47,7 @@ export class PatientLogStore implements LogStore {
   readonly #givenUp = new AbortController();
   #store: LogStore | null = null;
   /** One after the other, so that what waits is overtaken by nothing. */
-  readonly #turns = new Turns();
+  readonly #turns = new Mutex();
   #waits = false;
   #closed = false;
 

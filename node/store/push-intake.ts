@@ -5,7 +5,7 @@
  */
 import type { BlobFailure, PushGate } from '../../protocols/blob/index.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import { type BlobKeeper, UNREFERENCED_MS } from './blob-keeper.ts';
 
 /** As many of the largest files may lie here uncommitted. */

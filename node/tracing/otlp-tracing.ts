@@ -9,8 +9,8 @@ import { detectResources, envDetector, resourceFromAttributes } from '@opentelem
 import { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import { isSampled, spanIdOf, type TraceParent, traceIdOf } from '../../protocols/schema/trace.ts';
-import { pause } from '../pause.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { Span, Tracing } from './tracing.ts';
 
 export interface OtlpOptions {

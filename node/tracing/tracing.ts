@@ -4,7 +4,7 @@
  */
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 
 /** Something that took its time, and is over. */
 export interface Span {

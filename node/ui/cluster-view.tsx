@@ -1,7 +1,7 @@
 /** The first view: what the cluster has, who has it now, who had it lately, and what happens. */
 
 import type { Worker } from '../../client/index.ts';
-import { formatBytes, plural } from '../format.ts';
+import { formatBytes, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { EventList } from './event-list.tsx';

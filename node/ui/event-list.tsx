@@ -1,8 +1,8 @@
 /** What happens, as it happens. */
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../client/index.ts';
-import { formatSeconds, plural } from '../format.ts';
-import { MEMBER_WORDS } from '../rest/event-words.ts';
+import { formatSeconds, plural } from '../lib/format.ts';
+import { MEMBER_WORDS } from '../present/event-text.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
 import { events } from './state.ts';

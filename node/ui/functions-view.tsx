@@ -1,7 +1,7 @@
 /** Functions: what is known of the cache that each needs, and what can be done with it. */
 import { useEffect, useState } from 'preact/hooks';
 import type { Task } from '../../client/index.ts';
-import { formatBytes, plural } from '../format.ts';
+import { formatBytes, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
 import { CurvePart } from './curve-part.tsx';
 import { BenchmarkForm, RunForm, UploadForm } from './forms.tsx';

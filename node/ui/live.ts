@@ -4,8 +4,8 @@
  */
 import { batch } from '@preact/signals';
 import type { Event } from '../../client/index.ts';
-import { backOff } from '../back-off.ts';
-import { readEventPieces } from '../rest/event-pieces.ts';
+import { backOff } from '../lib/back-off.ts';
+import { readEventPieces } from '../present/sse-reader.ts';
 import { ApiFailure, clusterNow, fsched, told, useToken, wordsOf } from './api.ts';
 import { Refresher } from './refresher.ts';
 import {

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import type { OutputFile, Result } from '../../client/index.ts';
 import { printable, printableLines } from '../../protocols/schema/text.ts';
-import { formatBytes } from '../format.ts';
+import { formatBytes } from '../lib/format.ts';
 import { fsched, wordsOf } from './api.ts';
 import { useTold } from './use-told.ts';
 

@@ -1,10 +1,10 @@
 /** One run: what became of it, where its time went, and what it said. */
 
 import type { RunDetail } from '../../client/index.ts';
-import { formatBytes, formatSeconds, plural } from '../format.ts';
-import { describeRace } from '../rest/race-words.ts';
-import { describeReceipt } from '../rest/receipt-words.ts';
-import { phasesOf } from '../rest/run-phases.ts';
+import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { phasesOf } from '../present/run-phases.ts';
+import { describeReceipt } from '../present/slowdown-text.ts';
+import { describeRace } from '../present/speculation-text.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { StateWord } from './marks.tsx';

@@ -1,7 +1,7 @@
 /** All runs: as a picture, and one by one. */
 import { signal } from '@preact/signals';
 import type { Paths, Run } from '../../client/index.ts';
-import { formatAge, formatSeconds, plural } from '../format.ts';
+import { formatAge, formatSeconds, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
 import { STATE_WORDS, type State, StateWord } from './marks.tsx';
 import { addressOf } from './route.ts';

@@ -1,6 +1,6 @@
 /** A last-level cache as a row of segments: neighbouring ways of one owner. Pure. */
 import type { Domain } from '../../client/index.ts';
-import { hasWay, type WayOwner, wayOwners } from '../rest/way-owners.ts';
+import { hasWay, type WayOwner, wayOwners } from '../present/way-owners.ts';
 
 export interface Segment {
   readonly owner: WayOwner;

@@ -1,7 +1,7 @@
 /** Who waits, and who has how much of what all share. */
 
 import type { Tenant } from '../../client/index.ts';
-import { formatAge, plural } from '../format.ts';
+import { formatAge, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
 import { addressOf } from './route.ts';
 import { lendable } from './segments.ts';

@@ -1,7 +1,7 @@
 /** Who had which part of which cache, and for how long. */
 import { useState } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
-import { formatSeconds, plural } from '../format.ts';
+import { formatSeconds, plural } from '../lib/format.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
 import { cluster, nodeName, now, pointedRun, runsById } from './state.ts';

@@ -1,5 +1,5 @@
 /** Above every view: what is wrong, in the words of the cluster, which say what to do. */
-import { formatAge } from '../format.ts';
+import { formatAge } from '../lib/format.ts';
 import { cluster, link } from './state.ts';
 
 const MOST_REASONS = 4;

@@ -1,7 +1,7 @@
 /** A last-level cache as a row of cells, one a way; what runs fill of theirs stands in it like water. */
 
 import type { Domain } from '../../client/index.ts';
-import { formatBytes, plural } from '../format.ts';
+import { formatBytes, plural } from '../lib/format.ts';
 import { addressOf } from './route.ts';
 import { ioWays, type Segment, segmentsOf } from './segments.ts';
 import { pointedRun, runName } from './state.ts';

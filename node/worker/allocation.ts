@@ -1,9 +1,9 @@
 /** The cache ways and the user that an attempt holds on this node. */
 import type { CacheUse } from '../../protocols/schema/run.ts';
+import type { Logger } from '../lib/ports.ts';
 import type { Lease, Partitions } from '../llc/partitions/types.ts';
-import type { Logger } from '../ports.ts';
+import type { Executor } from './exec/executor.ts';
 import type { LentUser } from './isolation/types.ts';
-import type { Launcher } from './launcher.ts';
 
 type AllocationRequest = Parameters<Partitions['acquire']>[0];
 
@@ -14,7 +14,7 @@ interface AllocationRefusal {
 
 interface AllocationDependencies {
   readonly partitions: Pick<Partitions, 'acquire' | 'enter' | 'observe' | 'release'>;
-  readonly launcher: Pick<Launcher, 'lendUser'>;
+  readonly launcher: Pick<Executor, 'lendUser'>;
   /** Called when the number of free ways has changed. */
   readonly onChange: () => void;
   readonly logger: Logger;

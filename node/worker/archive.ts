@@ -8,7 +8,7 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ArchiveEntry, type FileEntry, readEntries } from '../bundle/entries.ts';
 import { ArchiveError, type ArchiveLimits, archiveFaultOf, formatOf } from '../bundle/member.ts';
 import { resolveLinks } from '../bundle/paths.ts';
-import type { Owner } from './work-directory.ts';
+import type { Owner } from './workspace/work-directory.ts';
 
 const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };
 /** This much of the file that is started is searched for a `#!` line and for handlers. */

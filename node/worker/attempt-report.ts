@@ -7,7 +7,7 @@ import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
 import type { Standing } from '../llc/partitions/types.ts';
-import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './launcher.ts';
+import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './exec/executor.ts';
 
 export type StopCause = 'cancelled' | 'timed_out';
 
@@ -32,7 +32,7 @@ export interface AttemptContext {
   readonly bandwidthPercent: number | null;
   /** See `Lease`. */
   readonly usualWays: number | null;
-  /** See `Company`. */
+  /** See `CoRunnerTracker`. */
   readonly neighbours: number;
   /** Why it was ordered to stop, null when it wasn't. */
   readonly cause: StopCause | null;

@@ -1,6 +1,6 @@
 import type { AttemptReport, Dispatch } from '../../protocols/schema/attempt.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../lib/ports.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
 
 export interface AttemptTraceDependencies {

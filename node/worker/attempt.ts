@@ -8,13 +8,13 @@ import type {
 import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
+import type { Cancel } from '../lib/ports.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
-import type { Cancel } from '../ports.ts';
 import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
-import type { Company } from './company.ts';
-import type { LaunchedProcess, Launcher, ProcessEnd } from './launcher.ts';
+import type { CoRunnerTracker } from './co-runners.ts';
+import type { Executor, LaunchedProcess, ProcessEnd } from './exec/executor.ts';
 import type { Instrument } from './profilers/types.ts';
 
 /** Why a worker won't take a dispatch. The master queues the run again, except after `STALE`. */
@@ -24,12 +24,12 @@ export interface DispatchRefusal {
 }
 
 export interface AttemptDependencies extends AttemptTraceDependencies {
-  readonly launcher: Launcher;
+  readonly launcher: Executor;
   /** Failure: a sentence that says why not here. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly allocation: Allocation;
   readonly topology: Pick<Topology, 'cpuModel'>;
-  readonly company: Company;
+  readonly company: CoRunnerTracker;
   readonly onStarted: (atMs: number) => void;
 }
 

@@ -1,5 +1,5 @@
 /** Which interpreters programs would not find on this node, so that the master needn't try a run to learn it. */
-import type { Cancel, Clock } from '../ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 import { resolveProgram } from './command.ts';
 
 /** What is installed or removed is known after so long. */

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
-import { orNull } from '../or-null.ts';
+import { orNull } from '../lib/or-null.ts';
 import { findOwnCgroup } from './isolation/cgroup-tree.ts';
 
 export type MachineReading = Pick<CapacityNotice, 'cpus' | 'memoryBytes' | 'freeMemoryBytes' | 'load1'>;

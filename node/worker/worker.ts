@@ -10,17 +10,17 @@ import type {
 } from '../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
+import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { Partitions } from '../llc/partitions/types.ts';
 import type { Topology } from '../llc/types.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { Allocation } from './allocation.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { sound } from './attempt-report.ts';
 import { describeCapacity, type WorkerCapacity } from './capacity.ts';
-import { Company } from './company.ts';
+import { CoRunnerTracker } from './co-runners.ts';
+import { type Executor, usesBundle } from './exec/executor.ts';
 import { Fences, isNewer } from './fences.ts';
-import { type Launcher, usesBundle } from './launcher.ts';
 import { type Delivery, Outbox } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
 
@@ -34,7 +34,7 @@ export interface WorkerDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly topology: Topology;
-  readonly launcher: Launcher;
+  readonly launcher: Executor;
   /** Lends the ways; the worker starts and stops it. */
   readonly partitions: Partitions;
   /** For a run that is to be measured. Failure: a sentence that says why not here. */
@@ -61,7 +61,7 @@ export class Worker implements AsyncDisposable {
   readonly #deps: WorkerDependencies;
   readonly #outbox: Outbox;
   readonly #fences = new Fences(FENCES);
-  readonly #company: Company;
+  readonly #company: CoRunnerTracker;
   readonly #attempts = new Set<Attempt>();
   /** What was killed because this node leaves. */
   #given: readonly HeldAttempt[] = [];
@@ -72,7 +72,7 @@ export class Worker implements AsyncDisposable {
   constructor(options: WorkerOptions, dependencies: WorkerDependencies) {
     this.#outputLimitBytes = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
     this.#deps = dependencies;
-    this.#company = new Company(dependencies.clock);
+    this.#company = new CoRunnerTracker(dependencies.clock);
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
   }

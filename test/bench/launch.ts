@@ -8,14 +8,14 @@ import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../node/adapters.ts';
 import type { NativeLauncher } from '../../node/launcher/native-launcher.ts';
 import { openLauncher } from '../../node/launcher/open-launcher.ts';
 import type { Lease, PartitionsView } from '../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
+import { systemClock, systemRandom } from '../../node/os/adapters.ts';
+import { ProcessExecutor } from '../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN, UNLIMITED } from '../../node/worker/isolation/types.ts';
-import { ProcessLauncher } from '../../node/worker/process-launcher.ts';
 import { Worker } from '../../node/worker/worker.ts';
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
@@ -95,7 +95,7 @@ async function open(
       ...ports,
       topology: seen,
       partitions: new Partitions({ reason: 'measured' }, { topology: seen }),
-      launcher: new ProcessLauncher(
+      launcher: new ProcessExecutor(
         {
           directory: join(directory, `work-${number}`),
           openDirectory: join(directory, `open-${number}`),

@@ -5,13 +5,13 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
-import { systemClock } from '../../node/adapters.ts';
-import { FunctionLimits } from '../../node/master/function-limits.ts';
-import { Offers } from '../../node/master/offer-index.ts';
-import type { DomainOffer } from '../../node/master/offers.ts';
-import { planQueue, type Step } from '../../node/master/placement.ts';
-import { Shares } from '../../node/master/shares.ts';
-import { WaitingRuns } from '../../node/master/waiting-runs.ts';
+import { systemClock } from '../../node/os/adapters.ts';
+import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
+import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
+import { planQueue, type Step } from '../../node/scheduler/plan.ts';
+import { ConcurrencyLimits } from '../../node/scheduler/queue/concurrency-limits.ts';
+import { FairShare } from '../../node/scheduler/queue/fair-share.ts';
+import { RunQueue } from '../../node/scheduler/queue/run-queue.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { nameOfFunction } from '../../node/state/task-versions.ts';
 import type { Run } from '../../protocols/schema/run.ts';
@@ -55,18 +55,18 @@ const offerOf = (index: number): DomainOffer => ({
 class Cluster {
   readonly #random: Prng;
   readonly #tenants: number;
-  readonly #shares = new Shares({
+  readonly #shares = new FairShare({
     tenants: { get: () => undefined, wayMsOn: () => 0 },
     clock: systemClock,
   });
   /** Of some functions only so many run at a time, and never come to that. */
-  readonly #limits = new FunctionLimits({
+  readonly #limits = new ConcurrencyLimits({
     tables: {
       task: (name) => TASKS.get(name),
       maxRunning: (key) => (nameOfFunction(key) === LIMITED ? DECISIONS : null),
     },
   });
-  readonly #waiting = new WaitingRuns(this.#shares, this.#limits);
+  readonly #waiting = new RunQueue(this.#shares, this.#limits);
   readonly #offers: Offers;
   readonly #running: Step[] = [];
   #made: Run[] = [];

@@ -1,7 +1,7 @@
 /** Little programs that tests upload; Node runs them, because it is surely there. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { readEnvironment } from '../../node/procfs.ts';
+import { readEnvironment } from '../../node/os/procfs.ts';
 import { eventually } from '../support/eventually.ts';
 
 /** The command that runs them: the Node of the test. */

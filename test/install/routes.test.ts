@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { VERSION } from '../../node/version.ts';
+import { VERSION } from '../../node/lib/version.ts';
 import { ROOT } from '../compat/checkout.ts';
 import { run, runMainJob } from './main-job.ts';
 

@@ -1,5 +1,5 @@
 /** A machine on paper: its processes, the emulated kernel on it, and system calls that the daemon never makes. */
-import { systemClock } from '../../node/adapters.ts';
+
 import {
   EmulatedResctrl,
   type EmulatorDependencies,
@@ -7,6 +7,7 @@ import {
 } from '../../node/llc/emulator/emulator.ts';
 import type { ProcessTable, ThreadInfo } from '../../node/llc/emulator/processes.ts';
 import { type Errno, inGroup, nullIf, ResctrlError, type ResctrlFs } from '../../node/llc/resctrl/port.ts';
+import { systemClock } from '../../node/os/adapters.ts';
 
 export function emulate(
   options: EmulatorOptions,

@@ -5,10 +5,10 @@
  */
 
 import type { Restoration } from '../../node/consensus/types.ts';
-import { Offers } from '../../node/master/offer-index.ts';
-import { type DomainOffer, offersOf } from '../../node/master/offers.ts';
-import { PendingPlacements } from '../../node/master/pending-placements.ts';
-import { planQueue, type Step } from '../../node/master/placement.ts';
+import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
+import { type DomainOffer, offersOf } from '../../node/scheduler/capacity/offers.ts';
+import { PendingPlacements } from '../../node/scheduler/capacity/pending-placements.ts';
+import { planQueue, type Step } from '../../node/scheduler/plan.ts';
 import { decodeCommand, encodeCommand } from '../../node/state/commands.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { Tables } from '../../node/state/tables.ts';

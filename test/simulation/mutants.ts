@@ -24,34 +24,34 @@ export interface Mutant {
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'placements that are on their way into the tables hold no ways',
-    file: 'node/master/pending-placements.ts',
+    file: 'node/scheduler/capacity/pending-placements.ts',
     find: 'return this.#lent;',
     replace: 'return new LentWays();',
   },
   {
     name: 'a plan lends the ways of one step to the next again',
-    file: 'node/master/placement.ts',
+    file: 'node/scheduler/plan.ts',
     find: 'offers.lend(spec, placement);',
     replace: '',
     from: 23,
   },
   {
     name: 'runs that share a pool are counted as if it were empty',
-    file: 'node/master/offers.ts',
+    file: 'node/scheduler/capacity/offers.ts',
     find: 'return poolWays(sharing + 1, minWays) - poolWays(sharing, minWays);',
     replace: 'return 0;',
     from: 27,
   },
   {
     name: 'a run is placed beside one that is measured',
-    file: 'node/master/offers.ts',
+    file: 'node/scheduler/capacity/offers.ts',
     find: '!takesRuns || here.alone > 0',
     replace: '!takesRuns',
     from: 7,
   },
   {
     name: 'a run asks for more ways than a domain can lend',
-    file: 'node/master/offers.ts',
+    file: 'node/scheduler/capacity/offers.ts',
     find: 'const ways = Math.min(all, freeWays + lentThere);',
     replace: 'const ways = all;',
   },
@@ -289,7 +289,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a new master brings nothing that an earlier one has placed',
     isWhole: true,
-    file: 'node/master/reconciler.ts',
+    file: 'node/master/runs/reconciler.ts',
     find: '!isOfBefore(run))\n        await this.#deps.dispatcher.send(run);',
     replace: '!isOfBefore(run))\n        continue;',
   },

@@ -7,11 +7,11 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { formatHostPort, hostOf, portOf } from '../../node/addresses.ts';
 import { FIXED_DEFAULTS } from '../../node/config/config.ts';
 import { loadCredential } from '../../node/mesh/key-file.ts';
 import { inspectPeer } from '../../node/mesh/strangers.ts';
-import { tagOf } from '../../node/worker/work-directory.ts';
+import { formatHostPort, hostOf, portOf } from '../../node/net/addresses.ts';
+import { tagOf } from '../../node/worker/workspace/work-directory.ts';
 import { eventually, HANG_MS } from './eventually.ts';
 import { ownPort } from './own-port.ts';
 

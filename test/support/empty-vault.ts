@@ -1,9 +1,9 @@
 /** For tests without secrets: a vault that has and takes none. */
 import assert from 'node:assert/strict';
-import type { Vault } from '../../node/master/vault.ts';
+import type { SecretService } from '../../node/master/access/secret-service.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
 
-export const emptyVault: Pick<Vault, 'seal' | 'open'> = {
+export const emptyVault: Pick<SecretService, 'seal' | 'open'> = {
   seal: async (_owner, secrets) => {
     assert.deepEqual(secrets, []);
     return succeed([]);

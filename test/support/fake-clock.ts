@@ -2,7 +2,7 @@
  * The clock of all tests but the simulator's, which draws the order of events from its seed: it stands still until it
  * is told.
  */
-import type { Cancel, Clock } from '../../node/ports.ts';
+import type { Cancel, Clock } from '../../node/lib/ports.ts';
 import { eventually } from './eventually.ts';
 
 interface Timer {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { Heap } from '../../node/heap.ts';
+import { Heap } from '../../node/lib/heap.ts';
 
 test('the first of a heap is the least of what is in it, whoever has come and gone', () => {
   const step = fc.record({ value: fc.integer({ min: 0, max: 50 }), leaves: fc.option(fc.nat(60)) });

@@ -2,8 +2,9 @@
  * The kernel's resctrl without the hardware: answers as Linux 6.1, 6.12 or 7.3 does, down to the errno, the status of the last
  * command and the spaces in schemata, which a test holds to recorded transcripts. It allocates nothing.
  */
-import type { Clock } from '../../ports.ts';
-import { Turns } from '../../turns.ts';
+
+import { Mutex } from '../../lib/mutex.ts';
+import type { Clock } from '../../lib/ports.ts';
 import { ResctrlLock } from '../resctrl/lock.ts';
 import { type Errno, ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import { LastCommandStatus, Rmids } from './groups.ts';
@@ -54,7 +55,7 @@ export class EmulatedResctrl implements ResctrlFs {
   /** What was last kept; null before the first look. */
   #kept: string | null = null;
   /** The kernel's own mutex: it carries out one call after the other, whoever calls. */
-  readonly #turns = new Turns();
+  readonly #turns = new Mutex();
 
   constructor({ machine, cdp = false, limboMs = 0 }: EmulatorOptions, dependencies: EmulatorDependencies) {
     this.machine = completeMachine(machine);

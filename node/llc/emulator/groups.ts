@@ -1,5 +1,5 @@
 /** The books of the emulated kernel: its groups, the numbers that they hold, and the status of the last command. */
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../lib/ports.ts';
 
 const STATUS_BYTES = 512;
 

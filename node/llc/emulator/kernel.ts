@@ -1,5 +1,5 @@
 /** The state of the emulated kernel while resctrl is mounted, and what mkdir, rmdir and reading counters do to it. */
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../lib/ports.ts';
 import { popCount } from '../masks.ts';
 import type { Errno } from '../resctrl/port.ts';
 import { Controls } from './controls.ts';

@@ -4,7 +4,7 @@
  * boot.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { readBootId } from '../../procfs.ts';
+import { readBootId } from '../../os/procfs.ts';
 import { type ControlGroup, type Group, pathOf } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
 import type { CompleteMachine } from './machine.ts';

@@ -1,6 +1,6 @@
 /** Who runs on the machine, as far as the emulator must know: threads, who made them, and what their counters say. */
 import { readdir, readFile } from 'node:fs/promises';
-import { listProcesses } from '../../procfs.ts';
+import { listProcesses } from '../../os/procfs.ts';
 
 export interface ThreadInfo {
   readonly tid: number;

@@ -1,6 +1,6 @@
 /** Makes our groups, writes the masks that the allocator asks for, and limits memory bandwidth. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Logger } from '../../ports.ts';
+import type { Logger } from '../../lib/ports.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
 import { formatMask } from '../masks.ts';

@@ -6,8 +6,8 @@
 
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../../protocols/schema/run.ts';
-import { pause } from '../../pause.ts';
-import type { Cancel, Clock } from '../../ports.ts';
+import { pause } from '../../lib/pause.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
 import { DEFAULT_POOL_LIMITS, type PoolLimits } from '../allocation/types.ts';
 import { readOccupancy } from '../resctrl/occupancy.ts';
 import { ResctrlError } from '../resctrl/port.ts';

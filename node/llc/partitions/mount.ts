@@ -3,7 +3,7 @@
  * and the kernel together. All of it runs under the lock of the filesystem; errors of a mount that is gone come out
  * as they are.
  */
-import type { Logger } from '../../ports.ts';
+import type { Logger } from '../../lib/ports.ts';
 import { giveBack, lend, promote } from '../allocation/allocator.ts';
 import { rebase } from '../allocation/rebase.ts';
 import { type Span, sameSpan } from '../allocation/spans.ts';

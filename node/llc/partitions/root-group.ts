@@ -4,8 +4,8 @@
  * a crash: a mask that isn't as we left it is what root's owner wants, in a new mount too.
  */
 import { readFile, rm } from 'node:fs/promises';
-import { writeDurably } from '../../durable-file.ts';
-import { readBootId } from '../../procfs.ts';
+import { writeDurably } from '../../os/durable-file.ts';
+import { readBootId } from '../../os/procfs.ts';
 import { type Span, spanMask, spansOf } from '../allocation/spans.ts';
 import type { DomainState } from '../allocation/types.ts';
 import { fullMask, without } from '../masks.ts';

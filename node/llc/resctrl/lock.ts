@@ -5,7 +5,7 @@
  * documentation asks to take flock(2) on the mounted directory (filesystems/resctrl.rst, "Locking between
  * applications"). So a turn here includes that lock.
  */
-import { Turns } from '../../turns.ts';
+import { Mutex } from '../../lib/mutex.ts';
 
 /** The lock between programs. */
 export interface OuterLock {
@@ -16,7 +16,7 @@ export interface OuterLock {
 
 export class ResctrlLock {
   readonly #outer: OuterLock | null;
-  readonly #turns = new Turns();
+  readonly #turns = new Mutex();
 
   /** @param outer null where there are no other programs */
   constructor(outer: OuterLock | null = null) {

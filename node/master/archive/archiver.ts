@@ -5,7 +5,7 @@ import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
-import type { Cancel, Clock, Logger } from '../../ports.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { hashOf } from '../../state/hash-list.ts';
 import type { Tables } from '../../state/tables.ts';
 import { hasRoomFor, nextBatch } from './batch.ts';

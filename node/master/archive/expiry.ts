@@ -10,7 +10,7 @@ import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenan
 import { hashIds, retainedBytes, sumOf } from '../../history/segment.ts';
 import { hashOf, unpackHashes } from '../../state/hash-list.ts';
 import type { Tables } from '../../state/tables.ts';
-import type { RetentionOptions } from '../retention.ts';
+import type { RetentionOptions } from '../runs/retention.ts';
 import type { Edit } from './writer.ts';
 
 export interface ExpiryOptions extends RetentionOptions {

@@ -2,21 +2,21 @@
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ArrayView } from '../../arrays/view.ts';
+import type { Clock, Logger, Random } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Clock, Logger, Random } from '../../ports.ts';
 import type { Tables } from '../../state/tables.ts';
+import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
 import type { SubmitRequest } from '../requests.ts';
-import type { RunService } from '../run-service.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { Vault } from '../vault.ts';
+import type { RunService } from '../runs/run-service.ts';
+import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
 export interface ArrayDependencies {
   readonly tables: Tables;
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly runs: Pick<RunService, 'submit' | 'validate'>;
-  readonly scheduler: Pick<Scheduler, 'queueRoom'>;
-  readonly vault: Pick<Vault, 'seal' | 'open'>;
+  readonly scheduler: Pick<SchedulingLoop, 'queueRoom'>;
+  readonly vault: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;

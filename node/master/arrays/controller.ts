@@ -4,8 +4,8 @@
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../arrays/view.ts';
-import { pause } from '../../pause.ts';
-import type { Cancel } from '../../ports.ts';
+import { pause } from '../../lib/pause.ts';
+import type { Cancel } from '../../lib/ports.ts';
 import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
 import { expiresAtMs, releasable } from './limits.ts';
 

@@ -10,14 +10,14 @@ import {
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../arrays/view.ts';
-import { pause } from '../../pause.ts';
-import { Turns } from '../../turns.ts';
-import { requireFeature } from '../feature-level.ts';
+import { Mutex } from '../../lib/mutex.ts';
+import { pause } from '../../lib/pause.ts';
+import { STALE_KEY } from '../access/secret-service.ts';
+import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { SubmitRequest } from '../requests.ts';
-import { isTenant, unknownTenant } from '../tenant-service.ts';
-import { STALE_KEY } from '../vault.ts';
 import { type ArrayDependencies, findArray, submissionOf } from './context.ts';
 import { planEviction } from './limits.ts';
 
@@ -33,7 +33,7 @@ const digestOf = (value: unknown): string => createHash('sha256').update(JSON.st
 
 export class ArrayIntake {
   readonly #deps: ArrayDependencies;
-  readonly #commits = new Turns();
+  readonly #commits = new Mutex();
 
   constructor(dependencies: ArrayDependencies) {
     this.#deps = dependencies;

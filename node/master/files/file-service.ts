@@ -4,13 +4,13 @@ import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../pro
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Cancel, Clock } from '../../ports.ts';
 import type { Tables } from '../../state/tables.ts';
+import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
-import { requireFeature } from '../feature-level.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
-import { isTenant, unknownTenant } from '../tenant-service.ts';
 import { overQuota } from './storage-quota.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;

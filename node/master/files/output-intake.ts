@@ -7,8 +7,8 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import type { Clock } from '../../ports.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import { isBelow } from './run-inputs.ts';
 

@@ -16,9 +16,9 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { MOST_URGENT, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Random } from '../../ports.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
 import type { Tables } from '../../state/tables.ts';
-import { logTail } from '../run-log-tail.ts';
+import { logTail } from '../runs/run-log-tail.ts';
 
 export interface BuildServiceOptions {
   readonly buildTimeLimitMs: number;

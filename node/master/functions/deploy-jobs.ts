@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import type { BuildStep } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { pause } from '../../pause.ts';
-import type { Clock } from '../../ports.ts';
+import { pause } from '../../lib/pause.ts';
+import type { Clock } from '../../lib/ports.ts';
 import type { Deployed, DeployRequest, DeployService } from './deploy-service.ts';
 
 const RETAIN_MS = 600_000;

@@ -11,16 +11,16 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { openBundleFiles } from '../../bundle/files.ts';
 import type { Bundles } from '../../bundle/types.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Clock, Random } from '../../ports.ts';
 import type { Tables } from '../../state/tables.ts';
-import { requireFeature } from '../feature-level.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../files/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
-import type { TaskService } from '../task-service.ts';
 import type { BuildOrder, BuildService } from './build-service.ts';
 import { type Inspection, inspectBundle } from './inspect-bundle.ts';
 import { platformsFor } from './platform-builds.ts';
+import type { TaskService } from './task-service.ts';
 
 export interface DeployRequest {
   readonly tenant: string;

@@ -1,6 +1,6 @@
 /** Wires the master's services for deployed functions. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { DomainOffer } from '../offers.ts';
+import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { BuildService, type BuildServiceDependencies, type BuildServiceOptions } from './build-service.ts';
 import { DeployJobs } from './deploy-jobs.ts';
 import { DeployService, type DeployServiceDependencies } from './deploy-service.ts';

@@ -5,7 +5,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isBelow } from '../files/run-inputs.ts';
-import { inputSizeOf } from '../submission.ts';
+import { inputSizeOf } from '../runs/submission.ts';
 import { readField, setField } from './event-fields.ts';
 
 type SizedTask = Pick<Task, 'settings' | 'deployment'>;

@@ -12,7 +12,7 @@ import { ancestorsOf } from '../../environments/inputs.ts';
 import { definesOnlyHandler, detectHandler } from '../../runtimes/detect.ts';
 import { usualNameOf } from '../../runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
-import { commandFor, flawOf, functionNameOf } from '../submission.ts';
+import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
 import { readConfig } from './read-config.ts';
 
 /** How much of a source file is examined for handlers. */

@@ -7,7 +7,7 @@ import type { Dependencies, Runtime } from '../../../protocols/schema/function.t
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel, Clock, Logger } from '../../ports.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { Tables } from '../../state/tables.ts';
 import type { Propose } from '../propose.ts';
 import type { BuildService } from './build-service.ts';

@@ -1,7 +1,7 @@
 /** Requests that create or change an array. */
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../protocols/schema/array.ts';
-import { elementSources, memberSource } from '../../json-source.ts';
+import { elementSources, memberSource } from '../../lib/json-source.ts';
 import type { ArrayRequest } from '../../master/arrays/intake.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { traceOf } from '../request-trace.ts';

@@ -2,7 +2,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../lib/ports.ts';
 import type { DoorDependencies } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
 import { ApiError } from '../errors.ts';

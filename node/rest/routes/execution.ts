@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
-import { elementSources, memberSource } from '../../json-source.ts';
+import { elementSources, memberSource } from '../../lib/json-source.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../master/requests.ts';
 import type { RestBackend } from '../backend.ts';
 import { ApiError, failureToError, noMaster, unwrap } from '../errors.ts';

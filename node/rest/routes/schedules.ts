@@ -1,6 +1,6 @@
 /** Schedules: functions that are run by the clock. */
 import type { FastifyRequest } from 'fastify';
-import type { ScheduleView } from '../../master/schedule-service.ts';
+import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

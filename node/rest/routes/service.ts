@@ -1,6 +1,6 @@
 /** What any node answers by itself: health, metrics, the API's description and an index. */
 import Type from 'typebox';
-import { VERSION } from '../../version.ts';
+import { VERSION } from '../../lib/version.ts';
 import { needsToken } from '../auth.ts';
 import { ApiError, noMaster } from '../errors.ts';
 import { localErrors, RawBody } from '../schemas/fields.ts';

@@ -7,7 +7,7 @@ import {
   TenantName,
   TenantRetention,
 } from '../../../protocols/schema/tenant.ts';
-import type { TenantView } from '../../master/tenant-service.ts';
+import type { TenantView } from '../../master/access/tenant-service.ts';
 import { jsonProperties, toJson } from '../json.ts';
 import { named } from './fields.ts';
 

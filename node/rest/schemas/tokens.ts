@@ -11,7 +11,7 @@ import {
   TOKEN_STATES,
   TokenId,
 } from '../../../protocols/schema/token.ts';
-import type { KnownToken, MadeToken } from '../../master/token-service.ts';
+import type { KnownToken, MadeToken } from '../../master/access/token-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { named, TIMESTAMP_PATTERN } from './fields.ts';
 import { PageQuery, pageOf, pageProperties } from './pages.ts';

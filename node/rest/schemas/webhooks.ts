@@ -6,7 +6,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import { TenantName } from '../../../protocols/schema/tenant.ts';
 import { Webhook, WebhookName } from '../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../master/requests.ts';
-import type { WebhookView } from '../../master/webhook-service.ts';
+import type { WebhookView } from '../../master/triggers/webhook-service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { named, Timestamp } from './fields.ts';
 import { presentRun } from './runs.ts';

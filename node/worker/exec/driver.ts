@@ -1,8 +1,8 @@
 /** A driver starts and supervises one process in a prepared workspace. The node chooses its driver at startup. */
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
-import type { DiskUsage } from '../disk-usage.ts';
 import type { RunAccess } from '../isolation/types.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder } from '../launcher.ts';
+import type { DiskUsage } from '../quota/disk-usage.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchOrder } from './executor.ts';
 
 export type Capability =
   /** Copies `ProcessSpec.file`, and then gives the run directory to the run's user. */

@@ -3,6 +3,9 @@ import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isFull } from '../../disk/space.ts';
+import { messageOf, type RunRequest, type WorkspaceServices } from '../workspace/step.ts';
+import { Workspace } from '../workspace/workspace.ts';
+import type { Driver, ProcessExit } from './driver.ts';
 import {
   type Collected,
   invalidRun,
@@ -10,10 +13,7 @@ import {
   type LaunchedProcess,
   type LaunchFailure,
   notStarted,
-} from '../launcher.ts';
-import { messageOf, type RunRequest, type WorkspaceServices } from '../workspace/step.ts';
-import { Workspace } from '../workspace/workspace.ts';
-import type { Driver, ProcessExit } from './driver.ts';
+} from './executor.ts';
 
 type Launch = Outcome<LaunchedProcess, LaunchFailure>;
 

@@ -1,7 +1,7 @@
 /** Tells the daemon's own processes from others that share its control group. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readProcess } from '../../procfs.ts';
+import { readProcess } from '../../os/procfs.ts';
 
 /** `own` has this process, its descendants, and the wrapper that started it on behalf of an older Node. */
 export function readCgroupMembers(group: string): { own: number[]; foreign: number[] } {

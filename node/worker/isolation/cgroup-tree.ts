@@ -6,9 +6,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { orNull } from '../../or-null.ts';
-import { pause } from '../../pause.ts';
-import type { Clock } from '../../ports.ts';
+import { orNull } from '../../lib/or-null.ts';
+import { pause } from '../../lib/pause.ts';
+import type { Clock } from '../../lib/ports.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
 import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';

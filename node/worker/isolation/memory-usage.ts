@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
-import { orNull } from '../../or-null.ts';
+import { orNull } from '../../lib/or-null.ts';
 
 export interface ProcessMemory {
   readonly pid: number;

@@ -2,9 +2,9 @@
  * Enforces memory limits by sampling, on nodes without control groups. Resource limits cannot do this: RLIMIT_DATA and
  * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
  */
-import type { Clock } from '../../ports.ts';
-import { readProcess } from '../../procfs.ts';
-import { findMembers } from '../run-usage.ts';
+import type { Clock } from '../../lib/ports.ts';
+import { readProcess } from '../../os/procfs.ts';
+import { findMembers } from '../quota/run-usage.ts';
 import { readProportionalMemory, readTreeMemory } from './memory-usage.ts';
 
 export interface WatchedProgram {

@@ -4,7 +4,7 @@
  */
 import { realpathSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { orNull } from '../../or-null.ts';
+import { orNull } from '../../lib/or-null.ts';
 import { isInside } from './installation.ts';
 
 export interface Ids {

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { promisify } from 'node:util';
 import type { NodeConfig } from '../../config/config.ts';
-import { orNull } from '../../or-null.ts';
+import { orNull } from '../../lib/or-null.ts';
 import { IsolationError, type IsolationOptions, type RunUser } from './types.ts';
 import { DEFAULT_RUN_UIDS, findTaken, formatUidRange, type UidRange } from './uid-range.ts';
 

@@ -2,9 +2,9 @@
  * The users of this node's runs. Where each has its own, what a run leaves under it is swept before another gets it; and
  * what can't be swept is tried again, less and less often, and told meanwhile.
  */
-import { backOff } from '../../back-off.ts';
-import type { Cancel, Clock, Logger } from '../../ports.ts';
-import { atATime } from '../at-a-time.ts';
+import { backOff } from '../../lib/back-off.ts';
+import { atATime } from '../../lib/map-limit.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { LentUser, RunUser } from './types.ts';
 import { type Orphan, UidClaims } from './uid-claims.ts';
 import { UidPool, type UidRange } from './uid-range.ts';

@@ -10,7 +10,7 @@ import { accessSync, globSync, lstatSync, readFileSync, readlinkSync, realpathSy
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { View } from '../../launcher/frames.ts';
-import { orNull } from '../../or-null.ts';
+import { orNull } from '../../lib/or-null.ts';
 import { installationOf, isInside, isSystemPath, type PrivatePlaces } from './installation.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';
 import { FILTER_DESCRIPTOR } from './seccomp/filter.ts';

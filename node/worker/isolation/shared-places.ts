@@ -1,9 +1,9 @@
 /** What runs without a sandbox may leave where everybody on the machine may write. */
 import { access, readFile } from 'node:fs/promises';
-import { Turns } from '../../turns.ts';
-import { actAs, type Ids } from '../act-as.ts';
-import { atATime } from '../at-a-time.ts';
-import { findOwners } from '../disk-usage.ts';
+import { atATime } from '../../lib/map-limit.ts';
+import { Mutex } from '../../lib/mutex.ts';
+import { actAs, type Ids } from '../exec/act-as.ts';
+import { findOwners } from '../quota/disk-usage.ts';
 
 export const SHARED_DIRECTORIES = ['/tmp', '/var/tmp', '/dev/shm', '/dev/mqueue', '/run/lock'];
 /** Tables of System V IPC, the column of their ids, and the option of `ipcrm` that takes one (proc_sysvipc(5)). */
@@ -29,7 +29,7 @@ export class SharedPlaces {
   /** Whom the next look is for. */
   readonly #asked = new Set<number>();
   #next: Promise<ReadonlySet<number>> | null = null;
-  readonly #looks = new Turns();
+  readonly #looks = new Mutex();
 
   constructor(dependencies: SharedPlacesDependencies = {}) {
     this.#places = dependencies.places ?? SHARED_DIRECTORIES;

@@ -7,9 +7,9 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { symlink, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DirectoryFlock } from '../../flock.ts';
-import { orNull } from '../../or-null.ts';
-import { readBootId, readProcess } from '../../procfs.ts';
+import { orNull } from '../../lib/or-null.ts';
+import { DirectoryFlock } from '../../os/flock.ts';
+import { readBootId, readProcess } from '../../os/procfs.ts';
 
 /** Root's alone; kept over a restart of the machine, like the working directories that the links tell of. */
 export const CLAIMS_DIRECTORY = '/var/lib/fsched/run-uids';

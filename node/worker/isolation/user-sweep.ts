@@ -2,11 +2,12 @@
  * What runs leave under users of their own: processes, working directories, secrets, System V IPC, and files in
  * directories that everybody may write.
  */
-import type { Clock, Logger } from '../../ports.ts';
-import { atATime } from '../at-a-time.ts';
-import { killUser } from '../reaper.ts';
-import { removeTree } from '../remove-tree.ts';
-import { removeSecrets } from '../secret-files.ts';
+
+import { atATime } from '../../lib/map-limit.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
+import { killUser } from '../exec/reaper.ts';
+import { removeTree } from '../workspace/remove-tree.ts';
+import { removeSecrets } from '../workspace/secret-files.ts';
 import { SharedPlaces } from './shared-places.ts';
 import type { Orphan } from './uid-claims.ts';
 

@@ -23,7 +23,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import type { Owner } from '../work-directory.ts';
+import type { Owner } from '../workspace/work-directory.ts';
 import { OnePassInstrument } from './one-pass.ts';
 import type { Instrument, Profiler } from './types.ts';
 import { findValgrind } from './valgrind.ts';

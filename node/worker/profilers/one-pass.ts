@@ -17,7 +17,7 @@ import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
-import { countsFileOf, type Owner } from '../work-directory.ts';
+import { countsFileOf, type Owner } from '../workspace/work-directory.ts';
 import type { Instrument } from './types.ts';
 
 /** In the working directory of the program, which can't look into that of the node. */

@@ -1,7 +1,7 @@
 /** What a node can measure by. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Measure, PROFILERS, type ProfilerName } from '../../../protocols/schema/task.ts';
-import type { Logger } from '../../ports.ts';
+import type { Logger } from '../../lib/ports.ts';
 import type { Instrument, Profiler } from './types.ts';
 
 export class ProfilerSet {

@@ -7,7 +7,7 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure, ProfilerName } from '../../../protocols/schema/task.ts';
-import type { Owner } from '../work-directory.ts';
+import type { Owner } from '../workspace/work-directory.ts';
 
 /** Used for one execution, in the order of its methods. */
 export interface Instrument {

@@ -4,9 +4,9 @@
  */
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Cancel, Clock, Logger } from '../../ports.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder } from '../launcher.ts';
-import { enterPartition, type NativeProcess } from '../native-program.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchOrder } from '../exec/executor.ts';
+import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 
 export interface WarmPoolOptions {
   /** Of all tasks together. @default 32 */

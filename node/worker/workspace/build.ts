@@ -1,5 +1,5 @@
 /** Runs one step of a dependency build in place of the task. Other steps withhold secrets and task variables. */
-import { notStarted } from '../launcher.ts';
+import { notStarted } from '../exec/executor.ts';
 import { expose, findRuntime } from './runtime.ts';
 import type { StepFactory } from './step.ts';
 

@@ -7,9 +7,15 @@ import { join } from 'node:path';
 import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleLease, BundleSource } from '../../bundle/types.ts';
-import { atATime } from '../at-a-time.ts';
+import { atATime } from '../../lib/map-limit.ts';
+import {
+  invalidRun,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  usesBundle,
+} from '../exec/executor.ts';
 import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
-import { invalidRun, type LaunchFailure, type LaunchOrder, notStarted, usesBundle } from '../launcher.ts';
 import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
 import { findRuntime } from './runtime.ts';
 import {

@@ -1,9 +1,9 @@
 /** Creates directories and links in a run directory before the run can reach it. They belong to the run's user. */
 import { lchown, lstat, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { invalidRun } from '../launcher.ts';
-import { giveTo, type Owner } from '../work-directory.ts';
+import { invalidRun } from '../exec/executor.ts';
 import { type Plan, PREPARED, type Preparation, type RunContext } from './step.ts';
+import { giveTo, type Owner } from './work-directory.ts';
 
 /** NAME_MAX of Linux file systems. */
 const MAX_NAME_BYTES = 255;

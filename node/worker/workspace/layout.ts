@@ -8,8 +8,8 @@
  */
 import { basename, join } from 'node:path';
 import type { DirectoryEntry } from '../../launcher/frames.ts';
+import { type LaunchOrder, usesBundle } from '../exec/executor.ts';
 import { accountsFor } from '../isolation/accounts.ts';
-import { type LaunchOrder, usesBundle } from '../launcher.ts';
 import { makeDirectory, makeFile } from './directories.ts';
 import { PREPARED, type RunContext, type StepFactory } from './step.ts';
 

@@ -1,5 +1,5 @@
 /** Network access of a run that does not use the default of the node. */
-import { notStarted } from '../launcher.ts';
+import { notStarted } from '../exec/executor.ts';
 import { PREPARED, type StepFactory } from './step.ts';
 
 export const networkStep: StepFactory = ({ order, owner }, { isolator, functions }) => {

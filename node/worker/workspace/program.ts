@@ -2,13 +2,13 @@
 import { join, relative, resolve } from 'node:path';
 import type { Runtime } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { formatBytes } from '../../format.ts';
+import { formatBytes } from '../../lib/format.ts';
 import { scriptCommand } from '../../runtimes/command.ts';
 import { resolveProgram, splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
+import { invalidRun, type LaunchFailure, notStarted } from '../exec/executor.ts';
 import { isInside } from '../isolation/installation.ts';
 import { MOUNT_POINTS } from '../isolation/types.ts';
-import { invalidRun, type LaunchFailure, notStarted } from '../launcher.ts';
 import { type WarmStart, warmWords } from '../warm/shims.ts';
 import { makeFile } from './directories.ts';
 import { findSubstitute } from './interpreter.ts';

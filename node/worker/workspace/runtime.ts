@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import type { Runtime } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { InstalledRuntime, SandboxCommand } from '../../runtimes/types.ts';
+import { type LaunchFailure, notStarted } from '../exec/executor.ts';
 import { reach } from '../isolation/reach.ts';
-import { type LaunchFailure, notStarted } from '../launcher.ts';
 import { type Plan, PREPARED, type Preparation, type RunContext, type WorkspaceServices } from './step.ts';
 
 export function findRuntime(

@@ -3,17 +3,17 @@ import type { WritableShelf } from '../../../protocols/blob/index.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Bundles } from '../../bundle/types.ts';
 import type { Builder } from '../../environments/builder.ts';
-import type { Clock, Logger } from '../../ports.ts';
+import type { Mutex } from '../../lib/mutex.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
 import type { InstalledRuntimes } from '../../runtimes/types.ts';
-import type { Turns } from '../../turns.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
+import type { Collected, LaunchFailure, LaunchOrder } from '../exec/executor.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
-import type { Collected, LaunchFailure, LaunchOrder } from '../launcher.ts';
-import type { Leftovers } from '../leftovers.ts';
-import type { Owner } from '../work-directory.ts';
+import type { CleanupRetry } from './cleanup-retry.ts';
+import type { Owner } from './work-directory.ts';
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -43,8 +43,8 @@ export interface WorkspaceServices {
   /** Why the disk takes no more data; null if it has space. */
   readonly shortage: () => string | null;
   /** Archives are unpacked one at a time, because the Raft log needs the same thread pool. */
-  readonly unpacking: Turns;
-  readonly leftovers: Leftovers;
+  readonly unpacking: Mutex;
+  readonly leftovers: CleanupRetry;
   readonly functions: () => FunctionServices;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -2,9 +2,9 @@
 import { statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { unpack } from '../archive.ts';
-import { invalidRun } from '../launcher.ts';
-import { placeTaskFile } from '../work-directory.ts';
+import { invalidRun } from '../exec/executor.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
+import { placeTaskFile } from './work-directory.ts';
 
 export const taskFileStep: StepFactory = ({ order, directory, cwd, owner }, services) => {
   const { entry, filePath: path, fileName, inputs = [], outputs = [] } = order;

@@ -1,7 +1,7 @@
 /** The environment variables of a run. It has these and no others. */
 import { delimiter } from 'node:path';
+import { type LaunchOrder, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
-import { type LaunchOrder, notStarted } from '../launcher.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
 import { PREPARED, type StepFactory, type Variables } from './step.ts';
 

@@ -5,9 +5,7 @@
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProcessSpec } from '../exec/driver.ts';
-import { type Collected, KILLED, type LaunchFailure } from '../launcher.ts';
-import { placeSecrets, removeSecrets } from '../secret-files.ts';
-import { giveTo, makeWorkDirectory } from '../work-directory.ts';
+import { type Collected, KILLED, type LaunchFailure } from '../exec/executor.ts';
 import { buildStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
 import { handlerStep } from './handler.ts';
@@ -16,6 +14,7 @@ import { layoutStep } from './layout.ts';
 import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
+import { placeSecrets, removeSecrets } from './secret-files.ts';
 import {
   messageOf,
   type Plan,
@@ -28,6 +27,7 @@ import {
 } from './step.ts';
 import { taskFileStep } from './task-file.ts';
 import { variablesStep } from './variables.ts';
+import { giveTo, makeWorkDirectory } from './work-directory.ts';
 
 const instrumentStep: StepFactory = ({ order: { instrument }, directory, owner }, { capabilities }) => {
   if (instrument == null) return null;

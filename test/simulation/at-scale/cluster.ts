@@ -5,14 +5,14 @@
  * once), the network but for nodes that don't answer, spare ways, and the model: all curves are known.
  */
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import { Dispatcher } from '../../../node/master/dispatcher.ts';
-import { Outlook } from '../../../node/master/outlook.ts';
-import { Reconciler } from '../../../node/master/reconciler.ts';
-import { ReportDesk } from '../../../node/master/report-desk.ts';
-import { Scheduler } from '../../../node/master/scheduler.ts';
+import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
+import { Reconciler } from '../../../node/master/runs/reconciler.ts';
+import { ReportHandler } from '../../../node/master/runs/report-handler.ts';
+import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
 import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
-import { Gossiper } from '../../../node/service/gossiper.ts';
+import { ClusterCapacity } from '../../../node/scheduler/capacity/cluster-capacity.ts';
+import { Gossiper } from '../../../node/service/status/gossiper.ts';
 import { Tables } from '../../../node/state/tables.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity } from '../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
@@ -86,15 +86,15 @@ class WideTables extends Tables {
 
 export class Cluster {
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly scheduler: Scheduler;
+  readonly scheduler: SchedulingLoop;
   readonly gossip = { messages: 0, bytes: 0 };
   readonly #options: ClusterOptions;
   readonly #deps: ClusterDependencies;
   readonly #tables = new WideTables();
   readonly #reconciler: Reconciler;
-  readonly #desk: ReportDesk;
+  readonly #desk: ReportHandler;
   readonly #board: CapacityBoard;
-  readonly #outlook: Outlook;
+  readonly #outlook: ClusterCapacity;
   readonly #gossipers = new Map<string, Gossiper>();
   /** Of runs that aren't over. */
   readonly #work = new Map<string, Work>();
@@ -117,14 +117,14 @@ export class Cluster {
       slowdowns: () => null,
       waiting: () => 0,
     });
-    this.scheduler = new Scheduler(options, {
+    this.scheduler = new SchedulingLoop(options, {
       ...common,
       ...{ self, dispatcher, consensus: { status: () => emptyStatus(self) } },
       expected: () => null,
       random: { next: random.next, id: () => '' },
     });
     this.#reconciler = new Reconciler({ ...common, dispatcher });
-    this.#desk = new ReportDesk({
+    this.#desk = new ReportHandler({
       outputs: { take: async () => succeed(null) },
       ...common,
       shelf: {
@@ -134,7 +134,7 @@ export class Cluster {
       replicate: async () => succeed(undefined),
       mayMove: (run, from) => this.scheduler.mayMove(run, from),
     });
-    this.#outlook = new Outlook({ self, clock, domains: () => this.scheduler.domains() });
+    this.#outlook = new ClusterCapacity({ self, clock, domains: () => this.scheduler.domains() });
   }
 
   start(): void {

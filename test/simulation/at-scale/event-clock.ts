@@ -1,6 +1,6 @@
 /** A virtual clock for very many timers: time jumps from one that is due to the next. */
-import { Heap, type Heaped } from '../../../node/heap.ts';
-import type { Cancel, Clock } from '../../../node/ports.ts';
+import { Heap, type Heaped } from '../../../node/lib/heap.ts';
+import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { settled } from '../../support/fake-clock.ts';
 
 interface Timer extends Heaped {

@@ -2,11 +2,12 @@
  * A machine that carries out runs in virtual time. Its ways are lent by the allocator of production; how long a
  * program takes with so many of them is what its curve says, and nothing else disturbs it.
  */
+
+import type { Cancel, Clock } from '../../../node/lib/ports.ts';
+import { Signal } from '../../../node/lib/signal.ts';
 import { giveBack, largestLoan, lend, openWays, promote } from '../../../node/llc/allocation/allocator.ts';
 import { openDomain } from '../../../node/llc/allocation/domain.ts';
 import type { WayState } from '../../../node/llc/allocation/types.ts';
-import type { Cancel, Clock } from '../../../node/ports.ts';
-import { Signal } from '../../../node/signal.ts';
 import type { Dispatch, HeldAttempt } from '../../../protocols/schema/attempt.ts';
 import type { CapacityNotice, DomainCapacity } from '../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';

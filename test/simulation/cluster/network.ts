@@ -1,6 +1,7 @@
 /** The network between whole nodes: frames and calls are late, lost, doubled, out of order, or cut off. */
+
+import type { Clock } from '../../../node/lib/ports.ts';
 import type { MeshFailure } from '../../../node/mesh/types.ts';
-import type { Clock } from '../../../node/ports.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Prng } from '../prng.ts';

@@ -1,5 +1,5 @@
+import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { TimerScope } from '../../../node/mesh/timer-scope.ts';
-import type { Cancel, Clock } from '../../../node/ports.ts';
 
 /** The clock of one process on a machine of its own: it stands still when that is paused, and ends with it. */
 export class NodeClock implements Clock {

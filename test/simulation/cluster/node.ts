@@ -1,18 +1,18 @@
 /**
  * A whole node in memory: consensus, tables, scheduler, dispatcher, reconciler and worker as the daemon wires them
- * (`node/daemon.ts`). Simulated are the clock, the disk, the network and the programs.
+ * (`node/daemon/daemon.ts`). Simulated are the clock, the disk, the network and the programs.
  */
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
+import { deliverReport, deliverStarted, fetchPart, RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { RunHistory } from '../../../node/history/run-history.ts';
+import type { Logger, Random } from '../../../node/lib/ports.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../node/master/master.ts';
 import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
-import type { Logger, Random } from '../../../node/ports.ts';
 import { KeyRing } from '../../../node/secrets/key-ring.ts';
-import { ControlDesk, deliverReport, deliverStarted, fetchPart } from '../../../node/service/control-desk.ts';
-import { MasterSeat } from '../../../node/service/master-seat.ts';
+import { MasterLifecycle } from '../../../node/service/master-lifecycle.ts';
 import { RunWatch } from '../../../node/service/run-watch.ts';
 import { Tables } from '../../../node/state/tables.ts';
 import type { ApplyResult } from '../../../node/state/types.ts';
@@ -81,8 +81,8 @@ export class WholeNode implements Listener {
   readonly #world: World;
   readonly #store: MemoryLogStore;
   readonly #worker: Worker;
-  readonly #seat: MasterSeat;
-  readonly #control: ControlDesk;
+  readonly #seat: MasterLifecycle;
+  readonly #control: RpcRouter;
   readonly #startedAtMs: number;
   #sequence = 0;
   /** Null: it runs. */
@@ -139,7 +139,14 @@ export class WholeNode implements Listener {
           ingest: async () => fail({ code: 'DISK', message: 'nothing is large here' }),
         },
       });
-    this.#seat = new MasterSeat({ consensus, watch, onChange: () => this.tell(), create, clock, logger });
+    this.#seat = new MasterLifecycle({
+      consensus,
+      watch,
+      onChange: () => this.tell(),
+      create,
+      clock,
+      logger,
+    });
     this.programs = new SimulatedPrograms(id, clock, random, () => world.onPoison(id));
     const launcher = new FakeLauncher();
     launcher.launch = this.programs.launch;
@@ -165,7 +172,7 @@ export class WholeNode implements Listener {
       code: 'NO_KEY',
       message: 'there are no secrets here',
     };
-    this.#control = new ControlDesk({
+    this.#control = new RpcRouter({
       ...common,
       master: () => this.master,
       worker: this.#worker,

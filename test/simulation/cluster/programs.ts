@@ -1,5 +1,5 @@
 /** Programs that take a while, and say which attempt they are. */
-import type { LaunchedProcess, Launcher } from '../../../node/worker/launcher.ts';
+import type { Executor, LaunchedProcess } from '../../../node/worker/exec/executor.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeProgram } from '../../unit/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
@@ -28,7 +28,7 @@ export class SimulatedPrograms {
     this.#random = random;
   }
 
-  launch: Launcher['launch'] = async (order, kill) => {
+  launch: Executor['launch'] = async (order, kill) => {
     const program = new FakeProgram(order, kill);
     const words = `${order.runId} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
     const random = this.#random;

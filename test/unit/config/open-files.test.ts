@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { warnIfOpen } from '../../../node/daemon-checks.ts';
+import { warnIfOpen } from '../../../node/daemon/preflight.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 test('a token file that others can read is warned of, with what to do', async () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { formatHostPort, parseHostPort } from '../../../node/addresses.ts';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../../node/config/values.ts';
+import { formatHostPort, parseHostPort } from '../../../node/net/addresses.ts';
 
 describe('values of options', () => {
   test('reads back every size that it writes', () => {

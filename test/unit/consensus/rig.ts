@@ -5,7 +5,7 @@ import type { ImagePart } from '../../../node/consensus/images.ts';
 import type { LogStore } from '../../../node/consensus/log-store.ts';
 import type { ConsensusOptions } from '../../../node/consensus/options.ts';
 import type { NodeId, Restoration, StateMachine } from '../../../node/consensus/types.ts';
-import type { Random } from '../../../node/ports.ts';
+import type { Random } from '../../../node/lib/ports.ts';
 import { prng } from '../../simulation/prng.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { MemoryLogStore } from '../../support/memory-log-store.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ArchiveUnavailableError } from '../../../node/history/lookup.ts';
 import { storedBytes } from '../../../node/master/files/storage-quota.ts';
-import { resolveKey } from '../../../node/master/idempotency-keys.ts';
+import { resolveKey } from '../../../node/master/runs/idempotency-keys.ts';
 import type { RunFilter } from '../../../node/rest/backend.ts';
 import { listRuns } from '../../../node/service/run-list.ts';
 import { resultBlobs } from '../../../node/state/blobs.ts';

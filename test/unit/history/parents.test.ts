@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DeferredRuns } from '../../../node/master/deferred-runs.ts';
+import { BlockedRuns } from '../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
@@ -44,8 +44,8 @@ test('at level 1, an evicted parent counts as succeeded only for a master that s
   for (const id of 'pq') apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
   apply({ type: 'run-create', spec: spec('c', { after: { ...after, others: ['q'] } }), assignment: null });
   const ready: string[] = [];
-  const newMaster = (): DeferredRuns => {
-    const deferred = new DeferredRuns({
+  const newMaster = (): BlockedRuns => {
+    const deferred = new BlockedRuns({
       tables,
       clock: new FakeClock(),
       propose: async (command) => succeed(apply(command)),

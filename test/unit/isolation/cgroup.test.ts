@@ -8,7 +8,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
 import { CgroupTree, findOwnCgroup } from '../../../node/worker/isolation/cgroup-tree.ts';
 import { RunCgroup } from '../../../node/worker/isolation/run-cgroup.ts';
 import { UNLIMITED } from '../../../node/worker/isolation/types.ts';

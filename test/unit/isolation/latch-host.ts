@@ -1,15 +1,15 @@
 /** Run by `latch.test.ts` and killed by it, while a program waits at the latch. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemClock } from '../../../node/adapters.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const directory = process.argv[2] as string;
 const filePath = join(directory, 'source');
 await writeFile(filePath, `: > ${join(directory, 'mark')}`);
 // Without util-linux nothing but the latch itself ends the shell.
-const launcher = new ProcessLauncher(
+const launcher = new ProcessExecutor(
   { directory: join(directory, 'work'), searchPath: '/nowhere' },
   { clock: systemClock, logger: silentLogger },
 );

@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../../node/adapters.ts';
-import { readProcess } from '../../../node/procfs.ts';
-import type { LaunchOrder } from '../../../node/worker/launcher.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { readProcess } from '../../../node/os/procfs.ts';
+import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive } from '../worker/launch-bench.ts';
 
@@ -23,12 +23,12 @@ async function withLauncher(
       source: string,
       enter: LaunchOrder['enter'],
       options?: { readonly kill?: AbortSignal; readonly command?: string },
-    ) => ReturnType<ProcessLauncher['launch']>,
+    ) => ReturnType<ProcessExecutor['launch']>,
     directory: string,
   ) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
-  const launcher = new ProcessLauncher(
+  const launcher = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );

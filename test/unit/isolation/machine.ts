@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { userInfo } from 'node:os';
-import { orNull } from '../../../node/or-null.ts';
+import { orNull } from '../../../node/lib/or-null.ts';
 import type { UidRange } from '../../../node/worker/isolation/uid-range.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 

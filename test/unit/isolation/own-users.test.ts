@@ -9,15 +9,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../../node/adapters.ts';
-import { listProcesses, readOwner } from '../../../node/procfs.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { listProcesses, readOwner } from '../../../node/os/procfs.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { UNLIMITED } from '../../../node/worker/isolation/types.ts';
 import { CLAIMS_DIRECTORY } from '../../../node/worker/isolation/uid-claims.ts';
 import type { UidRange } from '../../../node/worker/isolation/uid-range.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
 import { CachegrindProfiler } from '../../../node/worker/profilers/cachegrind.ts';
 import type { Instrument } from '../../../node/worker/profilers/types.ts';
-import { tagOf } from '../../../node/worker/work-directory.ts';
+import { tagOf } from '../../../node/worker/workspace/work-directory.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -258,7 +258,7 @@ ${after}`;
       const secret = join(memory, `${runId}-1`, 'SECRET');
       assert.equal((await lstat(secret)).uid, range.first);
       assert.equal((await lstat(join(directory, 'work', `${runId}-1`))).uid, range.first);
-      const launcher = new ProcessLauncher(
+      const launcher = new ProcessExecutor(
         {
           directory: join(elsewhere, 'work'),
           searchPath: process.env.PATH ?? '',

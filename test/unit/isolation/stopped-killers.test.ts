@@ -6,12 +6,12 @@ import { chmod, chown, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/prom
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import { listProcesses, readOwner } from '../../../node/procfs.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { listProcesses, readOwner } from '../../../node/os/procfs.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
+import { killAttempt, killUser } from '../../../node/worker/exec/reaper.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';
 import { CLAIMS_DIRECTORY } from '../../../node/worker/isolation/uid-claims.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
-import { killAttempt, killUser } from '../../../node/worker/reaper.ts';
 import { HANG_MS } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
@@ -107,7 +107,7 @@ describe('programs that stop their killer', { skip: NEEDS_ROOT, timeout: HANG_MS
         const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
         const told: string[] = [];
         const logger = { ...silentLogger, info: (_: object, message: string) => void told.push(message) };
-        const launcher = new ProcessLauncher(options, { ...ports, logger });
+        const launcher = new ProcessExecutor(options, { ...ports, logger });
         await launcher.start();
         assert.equal(launcher.trouble, null);
         assert.deepEqual(told, ['programs are isolated'], 'the directory went with its user');

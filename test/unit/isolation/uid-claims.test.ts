@@ -6,7 +6,7 @@ import { mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { readBootId, readProcess } from '../../../node/procfs.ts';
+import { readBootId, readProcess } from '../../../node/os/procfs.ts';
 import { type Orphan, UidClaims } from '../../../node/worker/isolation/uid-claims.ts';
 
 async function withClaims(

@@ -8,7 +8,7 @@ import { describe, test } from 'node:test';
 import type { ProgramOrder } from '../../../node/launcher/frames.ts';
 import { NativeLauncher, type NativeProgram } from '../../../node/launcher/native-launcher.ts';
 import { parseCpuList } from '../../../node/llc/cpu-list.ts';
-import { readProcess } from '../../../node/procfs.ts';
+import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { IS_EMULATED, LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { type LauncherPlaces, openLauncher } from '../../../node/launcher/open-launcher.ts';
-import { readProcess } from '../../../node/procfs.ts';
+import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

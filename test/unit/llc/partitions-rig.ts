@@ -1,5 +1,6 @@
 /** A machine on paper with a node's partition manager, and an eye on the kernel that the manager doesn't know of. */
 import assert from 'node:assert/strict';
+import type { Logger } from '../../../node/lib/ports.ts';
 import { EmulatedResctrl, type EmulatorDependencies } from '../../../node/llc/emulator/emulator.ts';
 import type { EmulatedMachine } from '../../../node/llc/emulator/machine.ts';
 import { PartitionManager, type PartitionManagerOptions } from '../../../node/llc/partitions/manager.ts';
@@ -8,7 +9,6 @@ import type { Lease, PartitionRequest, Partitions, Standing } from '../../../nod
 import type { ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import { parseSchemata } from '../../../node/llc/resctrl/schemata.ts';
 import type { Topology } from '../../../node/llc/types.ts';
-import type { Logger } from '../../../node/ports.ts';
 import { SimulatedProcesses } from '../../resctrl/paper-machine.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 

@@ -6,10 +6,10 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { DirectoryFlock, FlockError } from '../../../node/flock.ts';
 import { ResctrlLock } from '../../../node/llc/resctrl/lock.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { RealResctrl } from '../../../node/llc/resctrl/real.ts';
+import { DirectoryFlock, FlockError } from '../../../node/os/flock.ts';
 import { refusal } from '../../resctrl/bench.ts';
 import { eventually } from '../../support/eventually.ts';
 import { settled } from '../../support/fake-clock.ts';
@@ -155,7 +155,7 @@ describe('the lock of the real directory', () => {
 
   test('is free when its holder is killed, and tells when its helper was', async () => {
     await using directory = await Directory.create();
-    const flock = new URL('../../../node/flock.ts', import.meta.url).href;
+    const flock = new URL('../../../node/os/flock.ts', import.meta.url).href;
     const program = `
       const { DirectoryFlock } = await import(${JSON.stringify(flock)});
       await new DirectoryFlock({ directory: ${JSON.stringify(directory.path)} }).acquire();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TenantService } from '../../../node/master/tenant-service.ts';
+import { TenantService } from '../../../node/master/access/tenant-service.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { apiTokenOf, scheduleOf, webhookOf } from '../../builders/nouns.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemRandom } from '../../../node/adapters.ts';
 import { plain } from '../../../node/membership/discovery.ts';
 import { Joining } from '../../../node/membership/joining.ts';
+import { systemRandom } from '../../../node/os/adapters.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import type { Clock } from '../../../node/ports.ts';
+import type { Clock } from '../../../node/lib/ports.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { resultOf } from '../../builders/nouns.ts';
 import { Fleet } from './fleet.ts';

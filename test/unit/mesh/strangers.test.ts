@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
-import { systemClock } from '../../../node/adapters.ts';
+import type { Clock } from '../../../node/lib/ports.ts';
 import {
   createDialler,
   MAX_STRANGERS,
@@ -12,7 +12,7 @@ import {
   STRANGER_STREAMS,
   STREAM_LIMITS,
 } from '../../../node/mesh/libp2p-settings.ts';
-import type { Clock } from '../../../node/ports.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
 import { BLOB_PROTOCOL } from '../../../protocols/blob/index.ts';
 import { CONTROL_PROTOCOL } from '../../../protocols/control/index.ts';
 import { HTTP_PROTOCOL } from '../../../protocols/http/index.ts';

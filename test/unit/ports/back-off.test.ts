@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { backOff, spread } from '../../../node/back-off.ts';
+import { backOff, spread } from '../../../node/lib/back-off.ts';
 
 const RANGE = { firstMs: 250, longestMs: 15_000 };
 

@@ -3,7 +3,7 @@ import { mkdtempDisposable, readdir, readFile, stat, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { writeDurably } from '../../../node/durable-file.ts';
+import { writeDurably } from '../../../node/os/durable-file.ts';
 
 test('a file is written for its owner only, in directories that are made for it, and replaces the one before', async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-durable-'));

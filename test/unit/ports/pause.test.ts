@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
-import { pause } from '../../../node/pause.ts';
+import { pause } from '../../../node/lib/pause.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A pause of one second, and whether it is over. */

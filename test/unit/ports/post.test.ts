@@ -3,8 +3,8 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { DialRules } from '../../../node/dial-rules.ts';
-import { postBy } from '../../../node/post.ts';
+import { DialRules } from '../../../node/net/dial-rules.ts';
+import { postBy } from '../../../node/net/http-post.ts';
 
 const LISTEN = '/ip4/127.0.0.1/tcp/8300';
 const LOOPBACK = ['127.0.0.0/8', '::1'];

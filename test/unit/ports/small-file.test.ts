@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { readSmallFile, readSmallFileSync } from '../../../node/small-file.ts';
+import { readSmallFile, readSmallFileSync } from '../../../node/os/small-file.ts';
 
 let folder: string;
 before(async () => {
@@ -71,7 +71,7 @@ for (const [name, read] of READERS) {
 
 test('the process substitution of a shell keeps working', () => {
   const program = `
-    import { readSmallFile } from ${JSON.stringify(new URL('../../../node/small-file.ts', import.meta.url).href)};
+    import { readSmallFile } from ${JSON.stringify(new URL('../../../node/os/small-file.ts', import.meta.url).href)};
     console.log(await readSmallFile(process.argv[1]));`;
   const command = `"$0" --import tsx --input-type=module -e "$1" <(sleep 0.1; echo a-token)`;
   const heard = execFileSync('bash', ['-c', command, process.execPath, program], { encoding: 'utf8' });

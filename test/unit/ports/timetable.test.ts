@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readTimetable } from '../../../node/timetable.ts';
+import { readTimetable } from '../../../node/lib/cron.ts';
 
 /** The first times after a moment, and whether each is found backwards, too. */
 function times(cron: string, after: string, count: number, timezone = 'Europe/Berlin'): readonly string[] {

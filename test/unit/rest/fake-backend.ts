@@ -4,7 +4,11 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
 import type { Room } from '../../../node/disk/reserve.ts';
-import type { DeletedTask } from '../../../node/master/delete-task.ts';
+import type { Cancel } from '../../../node/lib/ports.ts';
+import { Signal } from '../../../node/lib/signal.ts';
+import type { TenantView } from '../../../node/master/access/tenant-service.ts';
+import type { KnownToken, MadeToken } from '../../../node/master/access/token-service.ts';
+import type { DeletedTask } from '../../../node/master/functions/delete-task.ts';
 import { type QualifiedName, unknownName } from '../../../node/master/names.ts';
 import type {
   BenchmarkRequest,
@@ -17,11 +21,8 @@ import type {
   Upload,
   WebhookRequest,
 } from '../../../node/master/requests.ts';
-import type { ScheduleView } from '../../../node/master/schedule-service.ts';
-import type { TenantView } from '../../../node/master/tenant-service.ts';
-import type { KnownToken, MadeToken } from '../../../node/master/token-service.ts';
-import type { WebhookView } from '../../../node/master/webhook-service.ts';
-import type { Cancel } from '../../../node/ports.ts';
+import type { ScheduleView } from '../../../node/master/triggers/schedule-service.ts';
+import type { WebhookView } from '../../../node/master/triggers/webhook-service.ts';
 import type {
   Authority,
   EventFeed,
@@ -34,8 +35,7 @@ import type {
   RunView,
 } from '../../../node/rest/backend.ts';
 import type { BearerFault, Principal } from '../../../node/rest/principal.ts';
-import { EventLog } from '../../../node/service/event-log.ts';
-import { Signal } from '../../../node/signal.ts';
+import { EventLog } from '../../../node/service/events/event-log.ts';
 import { ArrayTable } from '../../../node/state/arrays.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Member } from '../../../protocols/schema/member.ts';

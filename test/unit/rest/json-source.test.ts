@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { elementSources, memberSource } from '../../../node/json-source.ts';
+import { elementSources, memberSource } from '../../../node/lib/json-source.ts';
 
 /** Some JSON, with space wherever it may stand. */
 const json = fc

@@ -6,10 +6,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { searchPathOf, USUAL_PATH } from '../../../node/os/search-path.ts';
 import { handlerCommand, scriptCommand } from '../../../node/runtimes/command.ts';
 import { findRuntimes } from '../../../node/runtimes/installed.ts';
 import { decodeResponse, encodeCall } from '../../../node/runtimes/protocol.ts';
-import { searchPathOf, USUAL_PATH } from '../../../node/search-path.ts';
 
 export type Files = Readonly<Record<string, string>>;
 

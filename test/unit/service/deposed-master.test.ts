@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
-import { Dispatcher } from '../../../node/master/dispatcher.ts';
-import { Reconciler } from '../../../node/master/reconciler.ts';
+import { RpcRouter } from '../../../node/daemon/rpc-router.ts';
+import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
+import { Reconciler } from '../../../node/master/runs/reconciler.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
-import { ControlDesk } from '../../../node/service/control-desk.ts';
 import type { Tables } from '../../../node/state/tables.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -25,7 +25,7 @@ async function workerOf(bench: WorkerBench) {
   const listeners = new Set<(status: ConsensusStatus) => void>();
   let status = emptyStatus(WORKER);
   const ok = async (): Promise<ControlResponse> => ({ type: 'ok' });
-  const desk = new ControlDesk({
+  const desk = new RpcRouter({
     master: () => null,
     consensus: {
       status: () => status,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EventLog } from '../../../node/service/event-log.ts';
+import { EventLog } from '../../../node/service/events/event-log.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { Tables } from '../../../node/state/tables.ts';
 import { isValid } from '../../../protocols/schema/check.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Signal } from '../../../node/lib/signal.ts';
 import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../node/membership/pace.ts';
-import { Gossiper, type GossiperDependencies } from '../../../node/service/gossiper.ts';
-import { Signal } from '../../../node/signal.ts';
+import { Gossiper, type GossiperDependencies } from '../../../node/service/status/gossiper.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 test('three notices in a row may be lost before a node is taken for silent, however many there are', () => {

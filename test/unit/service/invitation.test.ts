@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
+import { pause } from '../../../node/lib/pause.ts';
 import type { JoinFailure } from '../../../node/mesh/types.ts';
-import { pause } from '../../../node/pause.ts';
 import { invite, SILENCE_MS } from '../../../node/service/invitation.ts';
 import { memberOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

@@ -1,8 +1,8 @@
 /** Weights over the real mesh: from the one node that has them to all, voters and learners. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import { ModelKeeper } from '../../../node/service/model-keeper.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { ModelSync } from '../../../node/service/sync/model-sync.ts';
 import { BlobKeeper } from '../../../node/store/blob-keeper.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -30,7 +30,7 @@ function follow(node: Node, voters: readonly string[]) {
     },
   );
   const changed: (() => void)[] = [];
-  const keeper = new ModelKeeper({
+  const keeper = new ModelSync({
     ...shared,
     keeper: files,
     host,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RunProgress } from '../../../node/rest/backend.ts';
-import { progressOf } from '../../../node/service/run-progress.ts';
+import { progressOf } from '../../../node/service/events/run-progress.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { assignment, EXPIRE, finish, spec, tablesWithTask } from '../state/fixtures.ts';
 

@@ -8,10 +8,10 @@ import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import { listProcesses } from '../../../node/procfs.ts';
-import { Capture } from '../../../node/worker/capture.ts';
-import { PipePool } from '../../../node/worker/pipe-pool.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { listProcesses } from '../../../node/os/procfs.ts';
+import { Capture } from '../../../node/worker/exec/spawn/capture.ts';
+import { PipePool } from '../../../node/worker/exec/spawn/pipe-pool.ts';
 import { eventually } from '../../support/eventually.ts';
 
 const MIB = 1024 ** 2;

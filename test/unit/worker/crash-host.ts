@@ -1,10 +1,10 @@
 /** Run by `crash.test.ts` and killed by it: a worker in the given directory with a program that outlives it. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../../node/adapters.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
+import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
@@ -26,7 +26,7 @@ const worker = new Worker(
     ...ports,
     topology,
     partitions: new UnenforcedPartitions({ reason: 'test' }, { topology }),
-    launcher: new ProcessLauncher(
+    launcher: new ProcessExecutor(
       {
         directory: join(directory, 'work'),
         searchPath: process.env.PATH ?? '',

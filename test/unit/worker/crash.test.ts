@@ -8,16 +8,16 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../../node/adapters.ts';
-import { readBootId, readProcess } from '../../../node/procfs.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { readBootId, readProcess } from '../../../node/os/procfs.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive, livingOf } from './launch-bench.ts';
 
 const HOST = fileURLToPath(new URL('./crash-host.ts', import.meta.url));
 
 async function restart(directory: string): Promise<void> {
-  const launcher = new ProcessLauncher(
+  const launcher = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );

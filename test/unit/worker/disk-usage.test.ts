@@ -18,7 +18,12 @@ import { mkdtemp, rm, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { canMeasure, measureShared, measureTree, measureUnlinked } from '../../../node/worker/disk-usage.ts';
+import {
+  canMeasure,
+  measureShared,
+  measureTree,
+  measureUnlinked,
+} from '../../../node/worker/quota/disk-usage.ts';
 import { MAPPER, NO_MAPPINGS } from '../../support/mapped-file.ts';
 
 const MIB = 1024 ** 2;

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { describe, test } from 'node:test';
-import { DiskWatch, type DiskWatchDependencies } from '../../../node/worker/disk-watch.ts';
-import type { RunUsage } from '../../../node/worker/run-usage.ts';
+import { DiskWatch, type DiskWatchDependencies } from '../../../node/worker/quota/disk-watch.ts';
+import type { RunUsage } from '../../../node/worker/quota/run-usage.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { MAPPER, NO_MAPPINGS } from '../../support/mapped-file.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

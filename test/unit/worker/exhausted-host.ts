@@ -7,11 +7,11 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
-import { DirectoryFlock } from '../../../node/flock.ts';
-import { measureTree } from '../../../node/worker/disk-usage.ts';
-import { succeeds } from '../../../node/worker/exec-chain.ts';
-import { PipePool } from '../../../node/worker/pipe-pool.ts';
-import { RunCensus } from '../../../node/worker/run-usage.ts';
+import { DirectoryFlock } from '../../../node/os/flock.ts';
+import { succeeds } from '../../../node/worker/exec/spawn/exec-chain.ts';
+import { PipePool } from '../../../node/worker/exec/spawn/pipe-pool.ts';
+import { measureTree } from '../../../node/worker/quota/disk-usage.ts';
+import { RunCensus } from '../../../node/worker/quota/run-usage.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'fsched-exhausted-'));
 await mkdir(join(directory, 'run'));

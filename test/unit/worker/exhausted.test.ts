@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { startProcess } from '../../../node/start-process.ts';
+import { startProcess } from '../../../node/os/start-process.ts';
 
 const host = fileURLToPath(new URL('./exhausted-host.ts', import.meta.url));
 

@@ -1,13 +1,13 @@
 /** A launcher whose programs end when the test says so. */
 
-import type { LentUser } from '../../../node/worker/isolation/types.ts';
 import type {
+  Executor,
   LaunchedProcess,
-  Launcher,
   LaunchFailure,
   LaunchOrder,
   ProcessEnd,
-} from '../../../node/worker/launcher.ts';
+} from '../../../node/worker/exec/executor.ts';
+import type { LentUser } from '../../../node/worker/isolation/types.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 
@@ -74,7 +74,7 @@ export class FakeProgram implements LaunchedProcess {
   }
 }
 
-export class FakeLauncher implements Launcher {
+export class FakeLauncher implements Executor {
   readonly programs: FakeProgram[] = [];
   readonly calls: string[] = [];
   failure: LaunchFailure | null = null;

@@ -3,8 +3,8 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive, LaunchBench, livingOf } from './launch-bench.ts';
 
@@ -134,7 +134,7 @@ describe('the end of a run', () => {
 
 test('the end of a run comes, and with it its directory goes, also where no process could be started to kill it', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-kill-'));
-  const launcher = new ProcessLauncher(
+  const launcher = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );

@@ -6,18 +6,18 @@ import { existsSync, readdirSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../../node/adapters.ts';
 import { readSpace } from '../../../node/disk/space.ts';
 import { NativeLauncher } from '../../../node/launcher/native-launcher.ts';
 import type { Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../../node/llc/topology.ts';
 import type { LlcDomain } from '../../../node/llc/types.ts';
-import { listProcesses, readEnvironment, readProcess } from '../../../node/procfs.ts';
-import { type DiskLimits, DiskWatch } from '../../../node/worker/disk-watch.ts';
+import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { listProcesses, readEnvironment, readProcess } from '../../../node/os/procfs.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN } from '../../../node/worker/isolation/types.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
 import type { Instrument } from '../../../node/worker/profilers/types.ts';
+import { type DiskLimits, DiskWatch } from '../../../node/worker/quota/disk-watch.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
@@ -49,7 +49,7 @@ export class LaunchBench implements AsyncDisposable {
   readonly directory: string;
   readonly domain: LlcDomain;
   readonly worker: Worker;
-  readonly launcher: ProcessLauncher;
+  readonly launcher: ProcessExecutor;
   readonly native = LAUNCHER_PATH === null ? null : new NativeLauncher(LAUNCHER_PATH, silentLogger);
   readonly #reports = new Map<string, PromiseWithResolvers<AttemptReport>>();
   readonly #started = new Map<string, PromiseWithResolvers<StartedNotice>>();
@@ -70,7 +70,7 @@ export class LaunchBench implements AsyncDisposable {
       ...(isolation === undefined ? {} : { isolation: { ...PLAIN, ...isolation } }),
       ...(hidden === undefined ? {} : { hidden }),
     };
-    this.launcher = new ProcessLauncher(launch, {
+    this.launcher = new ProcessExecutor(launch, {
       ...ports,
       disk: disk ? watchOf(disk) : null,
       native: this.native,

@@ -5,7 +5,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
-import { commandFor, USUAL_INTERPRETERS } from '../../../node/master/submission.ts';
+import { commandFor, USUAL_INTERPRETERS } from '../../../node/master/runs/submission.ts';
 import { resolveProgram } from '../../../node/worker/command.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { NO_SANDBOX } from '../isolation/machine.ts';

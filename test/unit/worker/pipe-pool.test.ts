@@ -4,7 +4,7 @@ import { closeSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { PipePool } from '../../../node/worker/pipe-pool.ts';
+import { PipePool } from '../../../node/worker/exec/spawn/pipe-pool.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../support/small-disk.ts';
 
 test('a pool that can make no pipe starts all the same, and makes some as soon as it can', {

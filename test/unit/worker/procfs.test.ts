@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
-import { countTasks, listProcesses } from '../../../node/procfs.ts';
+import { countTasks, listProcesses } from '../../../node/os/procfs.ts';
 
 const MANY = 150;
 

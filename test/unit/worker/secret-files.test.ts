@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../../node/adapters.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, UNLIMITED } from '../../../node/worker/isolation/types.ts';
-import { ProcessLauncher } from '../../../node/worker/process-launcher.ts';
-import { clearSecrets, placeSecrets, removeSecrets } from '../../../node/worker/secret-files.ts';
-import { tagOf } from '../../../node/worker/work-directory.ts';
+import { clearSecrets, placeSecrets, removeSecrets } from '../../../node/worker/workspace/secret-files.ts';
+import { tagOf } from '../../../node/worker/workspace/work-directory.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from '../isolation/machine.ts';
 import { LaunchBench } from './launch-bench.ts';
@@ -114,7 +114,7 @@ describe('the secrets of a run', () => {
       host.kill('SIGKILL');
       await once(host, 'exit');
       assert.ok(existsSync(join(memory, 'crashed-1', 'SECRET')));
-      const launcher = new ProcessLauncher(
+      const launcher = new ProcessExecutor(
         { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
         { clock: systemClock, logger: silentLogger },
       );

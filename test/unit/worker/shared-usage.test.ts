@@ -1,7 +1,7 @@
 /** When places where everybody may write are counted, and what stays known of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SharedCensus } from '../../../node/worker/shared-usage.ts';
+import { SharedCensus } from '../../../node/worker/quota/shared-usage.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;

@@ -7,9 +7,9 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { systemClock } from '../../../node/adapters.ts';
-import { killAttempt } from '../../../node/worker/reaper.ts';
-import { removeTree } from '../../../node/worker/remove-tree.ts';
+import { systemClock } from '../../../node/os/adapters.ts';
+import { killAttempt } from '../../../node/worker/exec/reaper.ts';
+import { removeTree } from '../../../node/worker/workspace/remove-tree.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const MIB = 1024 ** 2;

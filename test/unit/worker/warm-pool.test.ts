@@ -1,8 +1,8 @@
 /** Which processes stand ready, for how long, and at what expense: with processes that are only said to be there. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LaunchOrder } from '../../../node/worker/launcher.ts';
-import type { NativeProcess } from '../../../node/worker/native-program.ts';
+import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
+import type { NativeProcess } from '../../../node/worker/exec/native-driver.ts';
 import { WarmPool, type WarmPoolOptions } from '../../../node/worker/warm/warm-pool.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

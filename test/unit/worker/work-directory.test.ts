@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { removeTree } from '../../../node/worker/remove-tree.ts';
-import { makeWorkDirectory } from '../../../node/worker/work-directory.ts';
+import { removeTree } from '../../../node/worker/workspace/remove-tree.ts';
+import { makeWorkDirectory } from '../../../node/worker/workspace/work-directory.ts';
 
 const NOBODY = 65534;
 
@@ -119,7 +119,7 @@ describe('working directories', () => {
   });
 
   test('are removed by an ordinary user although a program took the permissions away', (context) => {
-    const module = fileURLToPath(new URL('../../../node/worker/remove-tree.ts', import.meta.url));
+    const module = fileURLToPath(new URL('../../../node/worker/workspace/remove-tree.ts', import.meta.url));
     const isRoot = process.getuid?.() === 0;
     const root = mkdtempSync(join(tmpdir(), 'fsched-work-'));
     try {

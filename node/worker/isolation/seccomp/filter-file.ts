@@ -1,8 +1,8 @@
 /** The filter as a file without a name, for programs that load it; whoever reads it opens it anew, from its beginning. */
 import { closeSync, mkdtempSync, openSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../../or-null.ts';
-import { openUnnamed } from '../../program-streams.ts';
+import { orNull } from '../../../lib/or-null.ts';
+import { openUnnamed } from '../../exec/spawn/program-streams.ts';
 
 /** Where everybody may write, so in a directory of our own. */
 const MEMORY = '/dev/shm';

@@ -1,0 +1,92 @@
+/** Wires up what a node needs for deployed functions: language runtimes, the bundle cache and the dependency builder. */
+import { rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Platforms } from '../../protocols/schema/function.ts';
+import { BundleCache } from '../bundle/cache.ts';
+import type { Bundles } from '../bundle/types.ts';
+import type { Environment, NodeConfig } from '../config/config.ts';
+import { openBuilder } from '../environments/builder.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
+import { findRuntimes } from '../runtimes/installed.ts';
+import type { InstalledRuntimes } from '../runtimes/types.ts';
+import type { BlobStore } from '../store/blob-store.ts';
+import type { FunctionServices } from '../worker/workspace/step.ts';
+
+interface FunctionSupportOptions
+  extends Pick<NodeConfig, 'dataDir' | 'bundleCacheBytes' | 'builds' | 'maxFileBytes'> {
+  readonly searchPath: string;
+  /** The daemon's variables, from which builds take registry, proxy and CA settings. */
+  readonly environment: Environment;
+}
+
+interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopback'> {
+  readonly blobs: Pick<BlobStore, 'ingest' | 'path'>;
+  /** Fetches a blob from another member unless it is stored here. Resolves to whether it is stored now. */
+  readonly ensureBlob: (sha256: string) => Promise<boolean>;
+  readonly shortage: () => string | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The member that has a blob may be reconnecting, for example after a change of master. */
+const FETCH_RETRIES = 2;
+const FETCH_RETRY_MS = 1000;
+
+export class FunctionSupport implements AsyncDisposable {
+  readonly #options: FunctionSupportOptions;
+  readonly #deps: FunctionSupportDependencies;
+  readonly #probe: Promise<InstalledRuntimes>;
+  readonly #resources = new AsyncDisposableStack();
+  #services: FunctionServices | null = null;
+
+  /** The bundle cache. It can be passed around before `start`, but not used. */
+  readonly bundles: Bundles = { acquire: (source, signal) => this.services.bundles.acquire(source, signal) };
+
+  /** Begins to probe the runtimes, so that this overlaps with the rest of the node's startup. */
+  constructor(options: FunctionSupportOptions, dependencies: FunctionSupportDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#probe = findRuntimes(options);
+  }
+
+  get services(): FunctionServices {
+    if (this.#services === null) throw new Error('function support has not been started');
+    return this.#services;
+  }
+
+  get platforms(): Platforms {
+    const runtimes = Object.entries(this.#services?.runtimes ?? {});
+    return Object.fromEntries(runtimes.map(([kind, { platform }]) => [kind, platform]));
+  }
+
+  /** @param openRoot where to keep the cache if runs cannot reach the data directory; otherwise null */
+  async start(openRoot: string | null): Promise<void> {
+    const { dataDir, bundleCacheBytes, builds, maxFileBytes, searchPath, environment: env } = this.#options;
+    const { blobs, guardLoopback } = this.#deps;
+    const blobPath = this.#blobPath.bind(this);
+    const directory = openRoot === null ? join(dataDir, 'bundles') : join(openRoot, '.bundles');
+    // Only an empty cache is removed.
+    this.#resources.defer(() => rmdir(directory).catch(() => undefined));
+    const bundles = this.#resources.use(
+      new BundleCache({ directory, maxBytes: bundleCacheBytes }, { ...this.#deps, blobPath }),
+    );
+    const [runtimes] = await Promise.all([this.#probe, bundles.start()]);
+    // Each build looks for the installers again, so that installing one needs no restart.
+    const builder = builds ? () => openBuilder({ searchPath, env, runtimes }) : null;
+    this.#services = { bundles, runtimes, builder, blobs, blobPath, maxFileBytes, guardLoopback };
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+
+  async #blobPath(sha256: string): Promise<string | null> {
+    const { ensureBlob, blobs, clock } = this.#deps;
+    for (let retries = 0; !(await ensureBlob(sha256)); retries++) {
+      if (retries === FETCH_RETRIES || this.#resources.disposed) return null;
+      await pause(clock, FETCH_RETRY_MS);
+    }
+    return blobs.path(sha256);
+  }
+}

@@ -1,0 +1,66 @@
+import { LOG_LEVELS, type LogLevel } from '../../protocols/schema/fields.ts';
+import type { Logger } from '../lib/ports.ts';
+
+/** What all parts of a daemon's log have in common. */
+export interface LogSettings {
+  level: LogLevel;
+  /** The id of the trace that a run belongs to. Absent: nobody collects traces. */
+  traceOfRun?: (runId: string) => string | null;
+}
+
+/**
+ * The log of a daemon, whose level can be changed while it runs. Children share it; those of pino would keep the level
+ * that they were made with. Lines about a run tell its trace, where there is one.
+ */
+export class DaemonLog implements Logger {
+  readonly #shared: LogSettings;
+  readonly #sink: Logger;
+
+  /** @param sink writes all that it is given, whatever its level */
+  constructor(shared: LogSettings, { sink }: { readonly sink: Logger }) {
+    this.#shared = shared;
+    this.#sink = sink;
+  }
+
+  get level(): LogLevel {
+    return this.#shared.level;
+  }
+
+  set level(level: LogLevel) {
+    const was = this.level;
+    if (level === was) return;
+    this.#shared.level = level;
+    this.info({ now: level, was }, 'log level changed');
+  }
+
+  set traceOfRun(traceOfRun: NonNullable<LogSettings['traceOfRun']>) {
+    this.#shared.traceOfRun = traceOfRun;
+  }
+
+  error(fields: object, message: string): void {
+    if (this.#tells('error')) this.#sink.error(this.#traced(fields), message);
+  }
+  warn(fields: object, message: string): void {
+    if (this.#tells('warn')) this.#sink.warn(this.#traced(fields), message);
+  }
+  info(fields: object, message: string): void {
+    if (this.#tells('info')) this.#sink.info(this.#traced(fields), message);
+  }
+  debug(fields: object, message: string): void {
+    if (this.#tells('debug')) this.#sink.debug(this.#traced(fields), message);
+  }
+
+  child(fields: object): DaemonLog {
+    return new DaemonLog(this.#shared, { sink: this.#sink.child(fields) });
+  }
+
+  #traced(fields: { readonly run?: unknown; readonly runId?: unknown }): object {
+    const run = fields.run ?? fields.runId;
+    const trace = (typeof run === 'string' && this.#shared.traceOfRun?.(run)) || null;
+    return trace === null ? fields : { ...fields, trace_id: trace };
+  }
+
+  #tells(level: LogLevel): boolean {
+    return LOG_LEVELS.indexOf(level) <= LOG_LEVELS.indexOf(this.#shared.level);
+  }
+}

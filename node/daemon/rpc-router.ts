@@ -1,0 +1,192 @@
+/**
+ * Calls between members, both ways: who on this node answers one, and how the worker's news reach whoever is master.
+ */
+import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
+import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
+import type { Outcome } from '../../protocols/schema/outcome.ts';
+import { decodeCheckpoint, encodeCheckpoint } from '../consensus/codec.ts';
+import type { ImagePart } from '../consensus/images.ts';
+import type { Consensus, NodeId } from '../consensus/types.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock } from '../lib/ports.ts';
+import type { Master } from '../master/master.ts';
+import type { Mesh } from '../mesh/types.ts';
+import type { KeySync } from '../service/sync/key-sync.ts';
+import type { ApplyResult } from '../state/types.ts';
+import type { DispatchRefusal } from '../worker/attempt.ts';
+import type { Delivery } from '../worker/outbox.ts';
+import type { Worker } from '../worker/worker.ts';
+import type { DaemonLog } from './log.ts';
+
+export interface RpcRouterDependencies {
+  readonly master: () => Pick<Master, 'control'> | null;
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'imagePart'>;
+  readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
+  readonly keys: Pick<KeySync, 'keep' | 'give'>;
+  readonly log: Pick<DaemonLog, 'level'>;
+  /** Finds out whether this node runs twice. */
+  readonly meetTwin: (addresses: readonly string[]) => void;
+  readonly clock: Clock;
+}
+
+/** A new master's order may come before consensus has told this node of it: so long it is waited for. */
+const UNHEARD_MS = 2_000;
+
+const OK: ControlResponse = { type: 'ok' };
+const NOT_MASTER = {
+  type: 'refused',
+  code: 'NOT_MASTER',
+  message: 'only the master gives orders and is told of runs, and this node knows another one',
+} as const;
+
+export class RpcRouter {
+  readonly #deps: RpcRouterDependencies;
+  readonly #startedAtMs: number;
+
+  constructor(dependencies: RpcRouterDependencies) {
+    this.#deps = dependencies;
+    this.#startedAtMs = dependencies.clock.monotonicMs();
+  }
+
+  async answer(from: NodeId, request: ControlRequest): Promise<ControlResponse> {
+    switch (request.type) {
+      case 'dispatch': {
+        // A master of the version before brings only what it has assigned itself.
+        const { dispatch, masterTerm = dispatch.term } = request;
+        const refusal = await this.#refusal(from, masterTerm);
+        return refusal ?? answerTo(await this.#deps.worker.dispatch(dispatch));
+      }
+      case 'cancel': {
+        const refusal = await this.#refusal(from, request.masterTerm);
+        if (refusal !== null) return refusal;
+        this.#deps.worker.cancel(request.runId, request.attempt, request.term);
+        return OK;
+      }
+      case 'held': {
+        const refusal = await this.#refusal(from, request.masterTerm);
+        const upMs = Math.floor(this.#deps.clock.monotonicMs() - this.#startedAtMs);
+        return refusal ?? { type: 'held', attempts: this.#deps.worker.held(), upMs };
+      }
+      case 'cluster-key-keep': {
+        const refusal = await this.#refusal(from, request.term);
+        return refusal ?? this.#deps.keys.keep(request.key);
+      }
+      case 'cluster-key-ask':
+        return this.#deps.keys.give(from, request.id);
+      case 'image':
+        return this.#image(request.index, request.chunk);
+      case 'output': {
+        const refusal = await this.#refusal(from, request.masterTerm);
+        if (refusal !== null) return refusal;
+        const { runId, attempt, stream, offset } = request;
+        const output = this.#deps.worker.output(runId, attempt, stream, offset);
+        return { type: 'output', bytes: output?.bytes ?? new Uint8Array(), ended: output?.ended ?? true };
+      }
+      case 'log-level': {
+        const refusal = await this.#refusal(from, request.masterTerm);
+        if (refusal !== null) return refusal;
+        this.#deps.log.level = request.level;
+        return OK;
+      }
+      case 'twin':
+        this.#deps.meetTwin(request.addresses);
+        return OK;
+      default: {
+        const master = this.#deps.master();
+        if (master) return master.control(from, request);
+        const { leader, id } = this.#deps.consensus.status();
+        // Leading but not ready yet is no master either.
+        return { type: 'not-master', master: leader === id ? null : leader };
+      }
+    }
+  }
+
+  async #image(index: number | null, number: number): Promise<ControlResponse> {
+    const part = await this.#deps.consensus.imagePart(index, number);
+    if (part === null)
+      return { type: 'refused', code: 'NO_IMAGE', message: 'this node has no such part of the state' };
+    const { at, chunks, bytes, chunk } = part;
+    return { type: 'image', at: encodeCheckpoint(at), chunks, bytes, chunk };
+  }
+
+  /**
+   * Null for an order of the master of this term. An order of an earlier one is refused for good: the term of consensus
+   * is the highest from which this worker has taken any, it never falls, and it lies on the disk. (Should a crash take
+   * the last step of it back, that takes the runs, too.) A term kept here beside it would outlive a change of cluster,
+   * and refuse the master of the next one.
+   */
+  async #refusal(from: NodeId, term: number | null = null): Promise<ControlResponse | null> {
+    if (await this.isMaster(from, term)) return null;
+    const now = this.#deps.consensus.status().term;
+    if (term === null || term >= now) return NOT_MASTER;
+    const message = `the order is of term ${term}, and this node has heard of term ${now}: that master is deposed`;
+    return { ...NOT_MASTER, message };
+  }
+
+  /** @param term of the order; null: whatever the term is now */
+  async isMaster(from: NodeId, term: number | null = null): Promise<boolean> {
+    const { consensus, clock } = this.#deps;
+    const verdict = (): boolean | null => {
+      const now = consensus.status();
+      if (now.leader === from && (term === null || term === now.term)) return true;
+      const mayCome = term === null || now.term < term || (now.term === term && now.leader === null);
+      return mayCome ? null : false;
+    };
+    if (verdict() === null) {
+      const heard = new AbortController();
+      const stop = consensus.onChange(() => {
+        if (verdict() !== null) heard.abort();
+      });
+      await pause(clock, UNHEARD_MS, heard.signal);
+      stop();
+    }
+    return verdict() === true;
+  }
+}
+
+function answerTo(outcome: Outcome<void, DispatchRefusal>): ControlResponse {
+  return outcome.ok ? OK : { type: 'refused', ...outcome.error };
+}
+
+/** See `FetchPart`. */
+export async function fetchPart(
+  mesh: Pick<Mesh, 'call'>,
+  from: NodeId,
+  index: number | null,
+  chunk: number,
+): Promise<ImagePart | null> {
+  const answer = await mesh.call(from, { type: 'image', index, chunk });
+  if (!answer.ok || answer.value.type !== 'image') return null;
+  const at = decodeCheckpoint(answer.value.at);
+  return at.ok ? { ...answer.value, at: at.value } : null;
+}
+
+export interface DeliveryDependencies {
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
+  readonly mesh: Pick<Mesh, 'call'>;
+}
+
+/** The answer comes only once the result is on disk at a majority. */
+export async function deliverReport(
+  report: AttemptReport,
+  dependencies: DeliveryDependencies,
+): Promise<Delivery> {
+  const { leader } = dependencies.consensus.status();
+  if (leader === null) return 'retry';
+  const answer = await dependencies.mesh.call(leader, { type: 'report', report }, { timeoutMs: 30_000 });
+  if (!answer.ok) return 'retry';
+  if (answer.value.type === 'ok') return 'accepted';
+  return answer.value.type === 'refused' && answer.value.code === 'STALE' ? 'stale' : 'retry';
+}
+
+/** Told once: the report that follows says all that this says. */
+export function deliverStarted(notice: StartedNotice, dependencies: DeliveryDependencies): void {
+  const { leader } = dependencies.consensus.status();
+  if (leader !== null) void dependencies.mesh.call(leader, { type: 'started', ...notice });
+}
+
+/** Told once, too: who isn't told finds out. */
+export async function deliverGivenBack(attempt: Fence, dependencies: DeliveryDependencies): Promise<void> {
+  const { leader } = dependencies.consensus.status();
+  if (leader !== null) await dependencies.mesh.call(leader, { type: 'given-back', ...attempt });
+}

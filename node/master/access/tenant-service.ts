@@ -1,0 +1,124 @@
+/** Tenants: made, changed, deleted, and what each has. */
+
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT, lineageOf, NO_LIMITS, type Tenant } from '../../../protocols/schema/tenant.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Tables } from '../../state/tables.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { storedBytes } from '../files/storage-quota.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+
+/** With what its parts have. */
+export interface TenantView {
+  readonly tenant: Tenant;
+  readonly running: number;
+  readonly ways: number;
+  readonly queued: number;
+  readonly storedBytes: number;
+  readonly endedRuns: number;
+  readonly wayMs: number;
+  readonly wayMsToday: number;
+}
+
+/** So many are looked at for each place that comes free. */
+const MOST_TENANTS = 1_000;
+
+export interface TenantServiceDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly scheduler: Pick<SchedulingLoop, 'has'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+}
+
+export class TenantService {
+  readonly #deps: TenantServiceDependencies;
+
+  constructor(dependencies: TenantServiceDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** By name, with the default one. */
+  list(): readonly TenantView[] {
+    const { tenants } = this.#deps.tables;
+    const known = tenants.all();
+    const first = tenants.get(DEFAULT_TENANT) === undefined ? [UNCHANGED] : [];
+    return [...first, ...known].map((tenant) => this.#view(tenant));
+  }
+
+  async put(
+    name: string,
+    wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
+  ): Promise<Answer<TenantView>> {
+    const { tables, propose, clock } = this.#deps;
+    const { tenants } = tables;
+    const [whole] = lineageOf(name).filter((part) => part !== name && tenants.get(part) === undefined);
+    if (whole !== undefined)
+      return fail({
+        code: 'CONFLICT',
+        message: `${name} is a part of ${whole}, which is no tenant: make that first`,
+      });
+    const known = tenants.get(name);
+    if (known === undefined && tenants.all().length >= MOST_TENANTS)
+      return fail({ code: 'CONFLICT', message: `there are ${MOST_TENANTS} tenants, which is the most` });
+    const supported = wanted.retention && requireFeature('runHistory', this.#deps);
+    if (supported?.ok === false) return supported;
+    // An older client sends no retention, and resetting it could delete results.
+    const tenant: Tenant = { ...known, name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
+    const outcome = await propose({ type: 'tenant-put', tenant });
+    return outcome.ok ? succeed(this.#view(tenant)) : unavailable(outcome.error);
+  }
+
+  async delete(name: string): Promise<Answer<void>> {
+    const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeRemains(name);
+    return outcome.value.code === 'IN_USE'
+      ? fail({ code: 'CONFLICT', message: `${name} has parts, tasks or runs: delete these first` })
+      : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
+  }
+
+  /** A later tenant with the same name would otherwise inherit its tokens, webhooks and schedules. */
+  async #removeRemains(name: string): Promise<Answer<void>> {
+    const { tables, propose, clock } = this.#deps;
+    const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
+      all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
+    const outcomes = await Promise.all([
+      ...idsOf(tables.tokens.apiTokens()).map((id) =>
+        propose({ type: 'token-revoke', id, atMs: clock.nowMs() }),
+      ),
+      ...idsOf(tables.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
+        propose({ type: 'webhook-delete', id }),
+      ),
+      ...idsOf(tables.schedules.all().map(({ schedule }) => schedule)).map((id) =>
+        propose({ type: 'schedule-delete', id }),
+      ),
+    ]);
+    const failed = outcomes.find((outcome) => !outcome.ok);
+    return failed === undefined ? succeed(undefined) : unavailable(failed.error);
+  }
+
+  #view(tenant: Tenant): TenantView {
+    const { tables, scheduler } = this.#deps;
+    const { name } = tenant;
+    const account = tables.tenants.account(name);
+    return {
+      tenant,
+      ...scheduler.has(name),
+      storedBytes: storedBytes(tables, name),
+      endedRuns: account?.runs ?? 0,
+      wayMs: account?.wayMs ?? 0,
+    };
+  }
+}
+
+const UNCHANGED: Tenant = { name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs: 0 };
+
+/** Whether there is such a tenant: the default one always is. */
+export const isTenant = ({ tenants }: Pick<Tables, 'tenants'>, name: string): boolean =>
+  name === DEFAULT_TENANT || tenants.get(name) !== undefined;
+
+export const unknownTenant = (name: string): Answer<never> =>
+  fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });

@@ -1,0 +1,96 @@
+/** Raises the cluster's feature level once every member supports it, and rejects features above the committed level. */
+import {
+  advertisedLevel,
+  BASE_LEVEL,
+  FEATURES,
+  type Feature,
+  SUPPORTED_LEVEL,
+  supports,
+} from '../../../protocols/schema/features.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { silenceMs } from '../../membership/pace.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Propose } from '../propose.ts';
+
+const PERIOD_MS = 250;
+const MAX_NAMED_MEMBERS = 10;
+
+interface ClusterState {
+  readonly tables: Pick<Tables, 'featureLevel' | 'members'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
+}
+
+/** Only the committed level decides. Gossip is used to name the members that hold the level back. */
+export function requireFeature(feature: Feature, { tables, board }: ClusterState): Answer<void> {
+  if (supports(tables.featureLevel, feature)) return succeed(undefined);
+  const { level, title } = FEATURES[feature];
+  const blockers = tables.members().flatMap(({ id, name }) => {
+    const notice = board.get(id)?.notice;
+    if (notice === undefined) return [`${name} (unreachable)`];
+    return advertisedLevel(notice) < level ? [`${name} (level ${advertisedLevel(notice)})`] : [];
+  });
+  const more = blockers.length > MAX_NAMED_MEMBERS ? ` and ${blockers.length - MAX_NAMED_MEMBERS} more` : '';
+  const remedy =
+    blockers.length === 0
+      ? 'it rises as soon as all members are up: check "fsched status" and try again'
+      : `upgrade and start these members, or remove them: ${blockers.slice(0, MAX_NAMED_MEMBERS).join(', ')}${more}`;
+  const message = `${title} need feature level ${level}, but the cluster is at level ${tables.featureLevel}; ${remedy}`;
+  return fail({ code: 'CONFLICT', message });
+}
+
+export interface LevelRaiserDependencies extends ClusterState {
+  readonly self: NodeId;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class LevelRaiser {
+  readonly #deps: LevelRaiserDependencies;
+  #timer: Cancel | null = null;
+  #isProposing = false;
+
+  constructor(dependencies: LevelRaiserDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** A founder proposes its level before this returns, so the level precedes every admission in the log. */
+  start(): void {
+    this.#timer = this.#deps.clock.every(PERIOD_MS, () => void this.#raise());
+    void this.#raise();
+  }
+
+  stop(): void {
+    this.#timer?.();
+    this.#timer = null;
+  }
+
+  async #raise(): Promise<void> {
+    const { tables, propose, logger } = this.#deps;
+    if (tables.featureLevel >= SUPPORTED_LEVEL) return this.stop();
+    if (this.#isProposing) return;
+    const members = tables.members().map(({ id }) => id);
+    const level = Math.min(SUPPORTED_LEVEL, ...members.map((id) => this.#levelOf(id)));
+    if (level <= tables.featureLevel) return;
+    this.#isProposing = true;
+    try {
+      const outcome = await propose({ type: 'feature-level', level, members });
+      if (outcome.ok && outcome.value.ok) logger.info({ featureLevel: level }, 'feature level raised');
+    } finally {
+      this.#isProposing = false;
+    }
+  }
+
+  #levelOf(id: NodeId): number {
+    const { self, tables, board, clock } = this.#deps;
+    if (id === self) return SUPPORTED_LEVEL;
+    const heard = board.get(id);
+    // A silent member may be in the middle of a rollback, so its last notice does not count.
+    const isFresh =
+      heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silenceMs(tables.members().length);
+    return isFresh ? advertisedLevel(heard.notice) : BASE_LEVEL;
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Who leads next: when it is asked for, and when the master is drained. A drained node may be elected none the less, so
+ * this is looked at again and again.
+ */
+import type { Member } from '../../../protocols/schema/member.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { chooseSuccessor } from '../../consensus/transfer.ts';
+import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
+import { type BackOffRange, backOff } from '../../lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { ApplyResult } from '../../state/types.ts';
+
+const PERIOD_MS = 250;
+/** While a transfer that comes to nothing is under way nobody can write. */
+const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
+
+export interface LeaderTransferDependencies {
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'transfer'>;
+  readonly tables: Tables;
+  readonly board: CapacityBoard;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A voter that is neither drained nor stops; null where there is none. */
+export const successorTo = (
+  status: ConsensusStatus,
+  { tables, board }: Pick<LeaderTransferDependencies, 'tables' | 'board'>,
+): NodeId | null =>
+  chooseSuccessor(status, (id) => !tables.isDrained(id) && board.get(id)?.notice.takesRuns !== false);
+
+export class LeaderTransfer {
+  readonly #deps: LeaderTransferDependencies;
+  #stop: Cancel | null = null;
+  #isBusy = false;
+  #failures = 0;
+  #notBeforeMs = 0;
+
+  constructor(dependencies: LeaderTransferDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#step());
+  }
+
+  stop(): void {
+    this.#stop?.();
+  }
+
+  /** Begins to hand over; what comes of it is seen by who leads then. @param wanted null: whoever is best */
+  begin(wanted: NodeId | null): Answer<Member> {
+    const { consensus, tables } = this.#deps;
+    const status = consensus.status();
+    const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
+    if (to === null) return refuse('no other voter answers: start one, or add members');
+    const member = tables.member(to);
+    if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is no member; see /cluster/workers` });
+    if (to === status.id) return refuse(`${member.name} is master already`);
+    if (!status.configuration.voters.includes(to))
+      return refuse(`${member.name} has no vote, so it can't lead`);
+    if (status.progress.get(to)?.active !== true) return refuse(`${member.name} doesn't answer: start it`);
+    if (this.#isBusy) return refuse('the master is handing over already; ask again in a moment');
+    void this.#transfer(to);
+    return succeed(member);
+  }
+
+  #step(): void {
+    const { consensus, tables, clock } = this.#deps;
+    const status = consensus.status();
+    if (this.#isBusy || !tables.isDrained(status.id) || clock.monotonicMs() < this.#notBeforeMs) return;
+    const to = successorTo(status, this.#deps);
+    if (to !== null) void this.#transfer(to);
+  }
+
+  async #transfer(to: NodeId): Promise<void> {
+    const { consensus, clock, logger } = this.#deps;
+    this.#isBusy = true;
+    const outcome = await consensus.transfer(to);
+    this.#isBusy = false;
+    logger.info({ to, outcome: outcome.ok ? 'done' : outcome.error.code }, 'leadership handed over');
+    if (!outcome.ok) this.#notBeforeMs = clock.monotonicMs() + backOff(RETRY, this.#failures++);
+  }
+}
+
+const refuse = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });

@@ -1,0 +1,272 @@
+/** Uploads: a file on the disks of a majority first, then a row in the tasks table. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { FileShelf } from '../../../protocols/blob/index.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { Mutex } from '../../lib/mutex.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { definesOnlyHandler } from '../../runtimes/detect.ts';
+import { dependencyBlobs } from '../../state/blobs.ts';
+import type { Tables } from '../../state/tables.ts';
+import { parseVersion, withEnvironment } from '../../state/task-versions.ts';
+import { isArchive, unpack } from '../../worker/archive.ts';
+import { splitCommand } from '../../worker/command.ts';
+import { warmWords } from '../../worker/warm/shims.ts';
+import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
+import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { refuseUpload } from '../files/file-service.ts';
+import { overQuota } from '../files/storage-quota.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import type { Upload } from '../requests.ts';
+import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
+import { parseTemplate } from './argument-template.ts';
+import { SOURCE_BYTES } from './inspect-bundle.ts';
+
+export interface TaskServiceOptions {
+  readonly maxUploadBytes: number;
+}
+
+export interface TaskServiceDependencies {
+  readonly tables: Pick<
+    Tables,
+    | 'members'
+    | 'tasks'
+    | 'task'
+    | 'tenants'
+    | 'taskNamed'
+    | 'versionsOf'
+    | 'profiles'
+    | 'runs'
+    | 'files'
+    | 'archive'
+    | 'featureLevel'
+  >;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly shelf: FileShelf;
+  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly propose: Propose;
+  readonly vault: Pick<SecretService, 'seal'>;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+type TaskDraft = Omit<Task, 'id'> & Partial<Pick<Task, 'id'>>;
+
+export class TaskService {
+  readonly #options: TaskServiceOptions;
+  readonly #deps: TaskServiceDependencies;
+  readonly #looks = new Mutex();
+
+  constructor(options: TaskServiceOptions, dependencies: TaskServiceDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  /**
+   * The same file under the same name is the same task, with all that was measured of it, as long as nothing newer has that
+   * name. One that has secrets is always new: who guesses a secret could else have it confirmed.
+   */
+  async create(upload: Upload): Promise<Answer<Task>> {
+    const { tables } = this.#deps;
+    const { tenant = DEFAULT_TENANT } = upload;
+    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    const head: Uint8Array[] = [];
+    const stored = await this.#deps.shelf.ingest(
+      keepHead(upload.content, head),
+      this.#options.maxUploadBytes,
+    );
+    if (!stored.ok) return refuseUpload(stored.error);
+    const { name, command, entry, environment, secrets, warm, needs, maxRunning, settings } = upload.fields();
+    const words = command === null ? null : splitCommand(command);
+    if (words && !words.ok) return fail({ code: 'BAD_REQUEST', message: words.error.message });
+    const started = await this.#lookInto(upload.fileName, stored.value.sha256, entry, Buffer.concat(head));
+    if (!started.ok) return started;
+    const start = command ?? commandFor(entry ?? upload.fileName, started.value);
+    const flaw = flawOf(entry ?? upload.fileName, started.value.subarray(0, 512), start);
+    if (flaw !== null) return fail({ code: 'BAD_REQUEST', message: flaw });
+    if (start === null && secrets.length > 0) {
+      return fail({
+        code: 'BAD_REQUEST',
+        message: `secrets are for one command only, and it is not known how to start ${upload.fileName}: send the field "command" too`,
+      });
+    }
+    const obstacle = warm === 0 ? null : obstacleToWarm(start, secrets.length > 0);
+    if (obstacle !== null) return fail({ code: 'BAD_REQUEST', message: obstacle });
+    const draft: TaskDraft = {
+      name: name ?? functionNameOf(upload.fileName),
+      fileName: upload.fileName,
+      sha256: stored.value.sha256,
+      size: stored.value.size,
+      command: start,
+      secrets: [],
+      createdAtMs: this.#deps.clock.nowMs(),
+      ...(entry !== null && { entry }),
+      ...(environment.length > 0 && { environment }),
+      ...(needs !== undefined && { needs }),
+      ...(settings !== undefined && { settings }),
+      ...(maxRunning !== undefined && { maxRunning }),
+      ...(warm > 0 && { warm }),
+      ...(tenant !== DEFAULT_TENANT && { tenant }),
+    };
+    const valid = this.validate(draft);
+    if (!valid.ok) return valid;
+    const file = entry ?? upload.fileName;
+    if (
+      started.value.length < SOURCE_BYTES &&
+      definesOnlyHandler(file, Buffer.from(started.value).toString())
+    )
+      upload.onWarning?.(
+        `${file} only defines a handler, which an uploaded task never calls: use "fsched deploy" (POST /functions) instead`,
+      );
+    const replicated = await this.#deps.replicate(stored.value.sha256);
+    return replicated.ok ? this.publish(draft, secrets) : replicated;
+  }
+
+  /** Checks the name and the settings of a future version. */
+  validate({ name, settings }: TaskDraft): Answer<void> {
+    const { tables, board } = this.#deps;
+    if (parseVersion(name) !== null) {
+      return fail({
+        code: 'BAD_REQUEST',
+        message: `${name} would be a version of a function: give another name, in the field "name"`,
+      });
+    }
+    if (settings === undefined) return succeed(undefined);
+    const template = settings.args === undefined ? null : parseTemplate(settings.args);
+    if (template?.ok === false) return fail({ code: 'BAD_REQUEST', message: template.error });
+    const supported = requireFeature('functions', this.#deps);
+    if (
+      !supported.ok ||
+      !settings.network ||
+      tables.members().some(({ id }) => board.get(id)?.notice.allowsNetwork)
+    )
+      return supported;
+    return fail({
+      code: 'CONFLICT',
+      message: `${name} needs network access, which no node allows: start nodes with --allow-network`,
+    });
+  }
+
+  /** Makes the draft the newest version of its function. A quorum must already have its blobs. */
+  async publish({ maxRunning, ...draft }: TaskDraft, secrets: readonly Secret[]): Promise<Answer<Task>> {
+    const { tables } = this.#deps;
+    const newest = tables.taskNamed(draft.name, tenantOf(draft));
+    const isNewest =
+      newest !== undefined &&
+      isSameProgram(newest, draft) &&
+      newest.warm === draft.warm &&
+      isDeepStrictEqual([newest.needs, newest.settings], [draft.needs, draft.settings]);
+    if (isNewest && newest.secrets.length + secrets.length === 0) {
+      for (const environment of draft.deployment?.dependencies?.environments ?? [])
+        if (withEnvironment(newest, environment) !== null)
+          await this.#deps.propose({ type: 'task-environment', taskId: newest.id, environment });
+      return this.#limited(newest, maxRunning);
+    }
+    const full = overQuota(tables, tenantOf(draft), () => ({ task: draft, files: dependencyBlobs(draft) }));
+    if (full !== null) return fail({ code: 'TOO_LARGE', message: full });
+    const { id = this.#deps.random.id() } = draft;
+    const sealed = await this.#deps.vault.seal(`task ${id}`, secrets);
+    if (!sealed.ok) return sealed;
+    const task: Task = {
+      ...draft,
+      id,
+      secrets: sealed.value,
+      createdAtMs: this.#deps.clock.nowMs(),
+      ...(newest?.maxRunning !== undefined && { maxRunning: newest.maxRunning }),
+    };
+    const outcome = await this.#deps.propose({ type: 'task-create', task });
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (!outcome.value.ok) return fail(STALE_KEY);
+    await this.#inheritProfiles(task);
+    return this.#limited(task, maxRunning);
+  }
+
+  /** How many runs of its function there may be at a time; null: as many as there is room for. */
+  async limit(taskId: string, maxRunning: number | null): Promise<Answer<void>> {
+    const outcome = await this.#deps.propose({ type: 'task-limit', taskId, maxRunning });
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (outcome.value.ok) return succeed(undefined);
+    return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
+  }
+
+  /** Its function has the limit that was asked for with it, if one was. */
+  async #limited(task: Task, maxRunning = task.maxRunning): Promise<Answer<Task>> {
+    if (maxRunning === undefined || maxRunning === task.maxRunning) return succeed(task);
+    const limited = await this.limit(task.id, maxRunning);
+    return limited.ok ? succeed({ ...task, maxRunning }) : limited;
+  }
+
+  /** How the file that is started begins. */
+  async #lookInto(
+    fileName: string,
+    sha256: string,
+    entry: string | null,
+    head: Uint8Array,
+  ): Promise<Answer<Uint8Array>> {
+    const path = entry === null ? null : this.#deps.shelf.path(sha256);
+    if (entry === null || path === null) return succeed(head);
+    const refuse = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
+    if (!isArchive(fileName))
+      return refuse(
+        `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is none: leave it out`,
+      );
+    const order = { path, fileName, entry, directory: null, owner: null, check: () => undefined };
+    const found = await this.#looks.take(() => unpack(order));
+    return found.ok ? succeed(found.value.head) : refuse(found.error);
+  }
+
+  /** From the last version that was the same program. What is lost with a master can be measured again. */
+  async #inheritProfiles(task: Task): Promise<void> {
+    const { tables, propose } = this.#deps;
+    const twin = tables
+      .versionsOf(task.name, tenantOf(task))
+      .findLast((each) => each.id !== task.id && isSameProgram(each, task));
+    const profiles = twin === undefined ? [] : tables.profiles(twin.id);
+    await Promise.all(
+      profiles.map((profile) => propose({ type: 'profile-put', profile: { ...profile, taskId: task.id } })),
+    );
+  }
+}
+
+/** Everything that decides what a version computes and what its input sizes mean. */
+const programOf = ({
+  fileName,
+  sha256,
+  command,
+  entry,
+  environment,
+  deployment,
+  settings,
+}: TaskDraft): unknown => [
+  [fileName, sha256, command, entry, environment],
+  [deployment?.handler, deployment?.dependencies?.lock, settings?.args, settings?.sizeFrom],
+];
+
+const isSameProgram = (one: Task, other: TaskDraft): boolean =>
+  isDeepStrictEqual(programOf(one), programOf(other));
+
+/** Why no process can stand ready for a task; null: one can. */
+function obstacleToWarm(command: string | null, hasSecrets: boolean): string | null {
+  if (hasSecrets)
+    return 'a process that stands ready has no secrets yet: leave out "warm" or the secrets of the task';
+  const words = command === null ? null : splitCommand(command);
+  const isKnown = words?.ok === true && warmWords(words.value, '') !== null;
+  return isKnown
+    ? null
+    : `only python3 and node can be made ready, not ${command ?? 'a task without a command'}: leave out "warm", or give such a command`;
+}
+
+/** Passes the content on and keeps its start, to look for a `#!` line and for handlers. */
+async function* keepHead(content: AsyncIterable<Uint8Array>, head: Uint8Array[]): AsyncGenerator<Uint8Array> {
+  let size = 0;
+  for await (const chunk of content) {
+    if (size < SOURCE_BYTES) head.push(chunk);
+    size += chunk.length;
+    yield chunk;
+  }
+}

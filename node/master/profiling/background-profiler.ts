@@ -1,0 +1,135 @@
+/**
+ * Profiles input sizes that runs came with and that are far from all that were measured, while the cluster has nothing
+ * else to do. There is one at a time, by simulation, so it takes one way and one CPU. It is given up as soon as a run
+ * waits, or its node takes no more runs. A master that is lost can't give it up: the next one ends what it left.
+ */
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { Cancel, Logger, Random } from '../../lib/ports.ts';
+import { type DomainOffer, isFit } from '../../scheduler/capacity/offers.ts';
+import {
+  BenchmarkService,
+  type BenchmarkServiceDependencies,
+  type BenchmarkServiceOptions,
+} from './benchmark-service.ts';
+import { nextToProfile, type Unprofiled } from './profiling-plan.ts';
+
+const CHECK_PERIOD_MS = 15_000;
+/** So many failures are remembered, the latest. */
+const MOST_FAILURES = 1024;
+/** Begins the keys of its runs, by which the next master knows them. */
+const KEY = 'background-profiling ';
+
+const ONE_WAY = { ways: 1, pinnedTo: null, sensitive: true, measure: null };
+
+export interface BackgroundProfilerOptions extends BenchmarkServiceOptions {
+  /** `idle`: while no run waits, and where a CPU and ways are free. */
+  readonly backgroundProfiling: 'off' | 'idle';
+}
+
+export interface BackgroundProfilerDependencies extends BenchmarkServiceDependencies {
+  readonly random: Pick<Random, 'id'>;
+  readonly logger: Logger;
+}
+
+export class BackgroundProfiler {
+  readonly #options: BackgroundProfilerOptions;
+  readonly #deps: BackgroundProfilerDependencies;
+  readonly #benchmarks: BenchmarkService;
+  /** In the order in which they failed. */
+  readonly #failures = new Set<string>();
+  #current: AbortController | null = null;
+  #stops: Cancel[] = [];
+
+  constructor(options: BackgroundProfilerOptions, dependencies: BackgroundProfilerDependencies) {
+    const { runs, random } = dependencies;
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#benchmarks = new BenchmarkService(options, {
+      ...dependencies,
+      domains: () => this.#freeDomains(),
+      runs: {
+        measure: (request, plan) =>
+          runs.measure(request, { ...plan, idempotencyKey: `${KEY}${random.id()}` }),
+      },
+    });
+  }
+
+  start(): void {
+    const { tables, board, clock, cancel } = this.#deps;
+    for (const { spec } of this.#runs()) void cancel(spec.id);
+    if (this.#options.backgroundProfiling === 'off') return;
+    this.#stops = [
+      clock.every(CHECK_PERIOD_MS, () => this.#check()),
+      tables.onApplied(() => {
+        if (tables.queueLength > 0) this.#current?.abort();
+      }),
+      board.onHeard(() => {
+        if (this.#current && this.#isInTheWay()) this.#current.abort();
+      }),
+    ];
+  }
+
+  stop(): void {
+    this.#current?.abort();
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** Those of any master that aren't over. */
+  #runs(): readonly Run[] {
+    return this.#deps.tables
+      .activeRuns()
+      .filter(({ spec }) => spec.purpose === 'benchmark' && spec.idempotencyKey?.startsWith(KEY));
+  }
+
+  /** A node that is drained or stops waits for its runs. */
+  #isInTheWay(): boolean {
+    const nodes = this.#runs().map(({ assignment }) => assignment?.node);
+    return this.#deps.domains().some(({ node, takesRuns }) => takesRuns === false && nodes.includes(node));
+  }
+
+  /** Where it could be measured at once. */
+  #freeDomains(): readonly DomainOffer[] {
+    const { domains, board } = this.#deps;
+    return domains().filter(
+      (domain) => board.get(domain.node)?.notice.profilers.includes('cachegrind') && isFit(domain, ONE_WAY),
+    );
+  }
+
+  #check(): void {
+    const { tables } = this.#deps;
+    if (this.#current || tables.queueLength > 0 || this.#freeDomains().length === 0) return;
+    const next = nextToProfile(tables.runs(), {
+      profiles: (taskId) => tables.profiles(taskId),
+      hasFailed: (run) => this.#failures.has(nameOf(run)),
+    });
+    if (next) void this.#profile(next);
+  }
+
+  async #profile(next: Unprofiled): Promise<void> {
+    const { logger } = this.#deps;
+    const { taskId, inputSize } = next;
+    const current = new AbortController();
+    this.#current = current;
+    try {
+      const request = { ...next, idempotencyKey: null, profiler: 'cachegrind', executions: null } as const;
+      const answer = await this.#benchmarks.benchmark(request, current.signal);
+      if (answer.ok) logger.info({ taskId, inputSize }, 'profiled in the background');
+      else if (current.signal.aborted) logger.debug({ taskId, inputSize }, 'background profiling given up');
+      else this.#fail(next, answer.error.message);
+    } catch (error) {
+      this.#fail(next, String(error));
+    } finally {
+      this.#current = null;
+    }
+  }
+
+  #fail(failed: Unprofiled, reason: string): void {
+    const { taskId, inputSize } = failed;
+    this.#deps.logger.info({ taskId, inputSize, reason }, 'background profiling failed');
+    this.#failures.add(nameOf(failed));
+    const [oldest] = this.#failures;
+    if (oldest !== undefined && this.#failures.size > MOST_FAILURES) this.#failures.delete(oldest);
+  }
+}
+
+const nameOf = ({ taskId, inputSize }: Unprofiled): string => `${taskId} ${inputSize}`;

@@ -1,0 +1,340 @@
+/**
+ * Benchmarks: the task with as many way counts as it takes to know its curve, one after the other on one LLC domain,
+ * then one profile. Where one execution told the whole curve, one more at half the input size makes a second profile:
+ * how the working set grows is seen from two sizes only. Where ways can be held, two runs then tell what a miss costs
+ * that was simulated. Each measurement is a run like any other, so it is placed, limited, recorded, and can be
+ * cancelled like one.
+ */
+
+import { nextWays } from '../../../predictor/adaptive-ways.ts';
+import { guidedWays } from '../../../predictor/guided-ways.ts';
+import type { Predictor } from '../../../predictor/types.ts';
+import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ProcessCensus, Run } from '../../../protocols/schema/run.ts';
+import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../../protocols/schema/task.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { LlcGeometry } from '../../llc/geometry.ts';
+import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
+import { programOf } from '../../scheduler/filters/runtime.ts';
+import type { Tables } from '../../state/tables.ts';
+import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/benchmark-sizes.ts';
+import { canRun } from '../functions/node-fitness.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import type { BenchmarkRequest } from '../requests.ts';
+import { logTail } from '../runs/run-log-tail.ts';
+import { type RunService, taskOf, unknownTask } from '../runs/run-service.ts';
+import { chooseInstrument, type InstrumentChoice, SIMULATED_UNASKED_S } from './profiler-choice.ts';
+import { type Failure, judge, pointOf, type Reading } from './readings.ts';
+
+/** A simulated run is given up after so many times its expected time, but not before the least: what hangs must end. */
+const OVERTIME = 3;
+const LEAST_SIMULATED_MS = 60_000;
+
+export interface BenchmarkServiceOptions {
+  /** Time limit of a run that asks for none. */
+  readonly timeLimitMs: number;
+}
+
+export interface BenchmarkServiceDependencies {
+  readonly tables: Tables;
+  readonly board: CapacityBoard;
+  readonly domains: () => readonly DomainOffer[];
+  readonly runs: Pick<RunService, 'measure'>;
+  /** Resolves with the run once it is over. */
+  readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
+  readonly cancel: (runId: string) => Promise<Answer<Run>>;
+  readonly propose: Propose;
+  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly predictor: Pick<Predictor, 'predict'>;
+  readonly clock: Clock;
+}
+
+/** One benchmark, on its way. */
+interface Course extends InstrumentChoice {
+  readonly request: SizedBenchmark;
+  readonly signal: AbortSignal;
+  /** Of the program by itself, seconds. */
+  readonly alone: number;
+  /** That it got then; null: not known. */
+  readonly pages: number | null;
+}
+
+const HUNG_UP = { code: 'UNAVAILABLE', message: 'the client went away' } as const;
+
+const GONE = {
+  code: 'UNAVAILABLE',
+  message: 'the node that was measured on takes no more runs: ask again, and another one measures',
+  retryAfterSeconds: 1,
+} as const;
+
+const TWO_RUNS = 'two runs, which tell what a miss costs that was simulated';
+
+interface Curve {
+  readonly points: readonly ProfilePoint[];
+  /** With more ways than the cache has; null: no single execution told the whole curve. */
+  readonly beyond: readonly ProfilePoint[] | null;
+  /** Of the last execution. */
+  readonly census: ProcessCensus | null;
+}
+
+export class BenchmarkService {
+  readonly #options: BenchmarkServiceOptions;
+  readonly #deps: BenchmarkServiceDependencies;
+
+  constructor(options: BenchmarkServiceOptions, dependencies: BenchmarkServiceDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  /** An abort of `signal` cancels the run that is under way. Only a whole curve becomes a profile. */
+  async benchmark(asked: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
+    const { tables, board } = this.#deps;
+    const task = taskOf(tables, asked);
+    if (!task) return unknownTask(asked.taskId);
+    const sized = sizeBenchmark(tables, task, asked);
+    if (!sized.ok) return sized;
+    const request = sized.value;
+    const failed = new Map<string, string>();
+    const profilersOf = (node: string): readonly string[] =>
+      (board.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
+    for (;;) {
+      const choice = chooseInstrument(request.profiler, request.command, this.#domains(request), profilersOf);
+      if (!choice.ok) return choice;
+      const note = choice.value.note ?? ([...failed.values()].join('; ') || null);
+      const outcome = await this.#measureBy({
+        ...choice.value,
+        note,
+        request,
+        signal,
+        alone: 0,
+        pages: null,
+      });
+      if (outcome.ok) return outcome.value;
+      if (outcome.error.kind === 'request' || request.profiler !== 'auto') return refuse(outcome.error);
+      failed.set(choice.value.profiler, outcome.error.message);
+    }
+  }
+
+  /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
+  #domains(request: SizedBenchmark): readonly DomainOffer[] {
+    const { domains, board, tables } = this.#deps;
+    const task = tables.task(request.taskId) ?? {};
+    const all = domains();
+    const open = all.filter(({ takesRuns }) => takesRuns !== false);
+    const fit = open.filter(({ node }) => canRun(task, board.get(node)?.notice ?? {}));
+    const able = fit.filter(
+      ({ node }) => !board.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
+    );
+    return [able, fit, open].find(({ length }) => length > 0) ?? all;
+  }
+
+  async #measureBy(start: Course): Promise<Outcome<Answer<Profile>, Failure>> {
+    const tried = await this.#tryAlone(start);
+    if (!tried.ok) return tried;
+    const course = shorten(tried.value);
+    const curve = await this.#curve(course);
+    if (!curve.ok) return curve;
+    const halved = curve.value.beyond === null ? null : this.#halved(course);
+    const smaller = halved && (await this.#tryAlone(halved));
+    const half = smaller?.ok ? await this.#curve(smaller.value) : smaller;
+    // Whoever hangs up wants none of it.
+    if (course.signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
+    const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
+    const kept = await this.#keep(course, curve.value, note);
+    // What the client asked for is there, whatever becomes of the rest.
+    if (kept.ok && smaller?.ok && half?.ok) await this.#keepHalf(smaller.value, half.value);
+    if (kept.ok && TRAITS[course.profiler].simulates) await this.#calibrate(course);
+    return succeed(kept);
+  }
+
+  /** No point of the profile: it pays for cold disks and compiled caches, shows that the program works, and its footprint. */
+  async #tryAlone(course: Course): Promise<Outcome<Course, Failure>> {
+    const alone = await this.#measure(course, null);
+    return alone.ok ? succeed({ ...course, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
+  }
+
+  /**
+   * What a miss costs is not simulated. Where ways can be held one run with a single way and one with all tell it, and
+   * are a small profile of their own; nobody waits for a busy cache to be free for them.
+   */
+  async #calibrate({ note: _, ...simulated }: Course): Promise<void> {
+    const { request, domain } = simulated;
+    const course = { ...simulated, profiler: 'resctrl', note: TWO_RUNS } as const;
+    const isHeld = this.#deps.board.get(domain.node)?.notice.profilers.includes('resctrl') === true;
+    const isFree = this.#deps
+      .domains()
+      .some(
+        (each) => each.node === domain.node && each.domain === domain.domain && each.freeWays === each.ways,
+      );
+    if (!isHeld || !isFree || request.executions === 1 || this.#isMeasured(course)) return;
+    const { ways: all, wayBytes } = geometryOf(course);
+    const points: ProfilePoint[] = [];
+    for (const ways of [1, all]) {
+      const reading = await this.#measure(course, { profiler: 'resctrl', ways, wayBytes });
+      if (!reading.ok) return;
+      points.push(pointOf(ways, [reading.value]));
+    }
+    await this.#keep(course, { points, beyond: null, census: null });
+  }
+
+  /** The same at half the input size, by one execution; null: that is not to be measured. */
+  #halved(course: Course): Course | null {
+    const { request } = course;
+    const task = this.#deps.tables.task(request.taskId);
+    const halved = task && halveRequest(task, request);
+    if (!halved || request.executions === 1) return null;
+    const half = { ...course, request: { ...halved, executions: 1 } };
+    return this.#isMeasured(half) ? null : half;
+  }
+
+  /** Whether there is a profile of this size by the same instrument or a better one. */
+  #isMeasured({ request, profiler }: Course): boolean {
+    const rank = PROFILERS.indexOf(profiler);
+    return this.#deps.tables
+      .profiles(request.taskId)
+      .some((known) => known.inputSize === request.inputSize && PROFILERS.indexOf(known.profiler) <= rank);
+  }
+
+  async #keepHalf(course: Course, curve: Curve): Promise<void> {
+    // Somebody may have measured that size meanwhile.
+    if (curve.beyond !== null && !this.#isMeasured(course)) await this.#keep(course, curve);
+  }
+
+  async #curve(course: Course): Promise<Outcome<Curve, Failure>> {
+    const { wayBytes } = geometryOf(course);
+    const samples = new Map<number, Reading[]>();
+    let census: ProcessCensus | null = null;
+    const points = (): ProfilePoint[] =>
+      [...samples].map(([ways, readings]) => pointOf(ways, readings)).sort((a, b) => a.ways - b.ways);
+    for (;;) {
+      const next = this.#next(course, points());
+      if (next === null) return succeed({ points: points(), beyond: null, census });
+      const measure = { profiler: course.profiler, ways: next, wayBytes, ...this.#wantsCurve(next, course) };
+      const reading = await this.#measure(course, measure);
+      if (!reading.ok) return reading;
+      const { curve: whole, processes } = reading.value;
+      if (whole !== null) return succeed({ ...splitAt(geometryOf(course).ways, whole), census: processes });
+      samples.set(next, [...(samples.get(next) ?? []), reading.value]);
+      census = reading.value.processes;
+    }
+  }
+
+  /**
+   * With few executions the model says which of them tell the most of what a run needs; what is left of them goes into
+   * the curve.
+   */
+  #next(course: Course, points: readonly ProfilePoint[]): number | null {
+    const { request, profiler } = course;
+    const geometry = geometryOf(course);
+    const { deterministic, maxExecutions } = TRAITS[profiler];
+    if (request.executions === null) return nextWays(points, geometry.ways, { deterministic, maxExecutions });
+    const executionsLeft = request.executions - points.reduce((sum, { seconds }) => sum + seconds.length, 0);
+    if (executionsLeft <= 0) return null;
+    if (points.length === 0) return geometry.ways;
+    const known = { inputSize: request.inputSize, wayBytes: geometry.wayBytes, profiler, points };
+    const prediction = this.#deps.predictor.predict([known], request.inputSize, geometry);
+    const guided = guidedWays(prediction, new Set(points.map(({ ways }) => ways)), { executionsLeft });
+    return guided ?? nextWays(points, geometry.ways, { deterministic, maxExecutions: request.executions });
+  }
+
+  /** @param measure null: of the program by itself */
+  async #measure(course: Course, measure: Measure | null): Promise<Outcome<Reading, Failure>> {
+    const { request, domain, signal } = course;
+    const simulates = TRAITS[course.profiler].simulates;
+    if (signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
+    // It would wait there for as long as the node is drained, and others could measure.
+    const isClosed = this.#deps
+      .domains()
+      .some((each) => each.node === domain.node && each.takesRuns === false);
+    if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
+      return fail({ kind: 'request', ...GONE });
+    const admitted = await this.#deps.runs.measure(request, {
+      ways: simulates ? 1 : (measure?.ways ?? domain.ways),
+      measure,
+      pinnedTo: { node: domain.node, domain: domain.domain },
+      timeLimitMs: this.#timeLimitMs(course, measure),
+    });
+    if (!admitted.ok) return fail({ kind: 'request', ...admitted.error });
+    const { id } = admitted.value.spec;
+    const outcome = await this.#deps.finished(id, signal);
+    if (!outcome.ok) {
+      if (signal.aborted) await this.#deps.cancel(id);
+      return fail({ kind: 'request', ...outcome.error });
+    }
+    const judged = judge(outcome.value, measure, course.alone);
+    return judged.ok
+      ? judged
+      : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.shelf) });
+  }
+
+  #timeLimitMs({ request, profiler, alone }: Course, measure: Measure | null): number {
+    const limitMs = request.timeLimitMs ?? this.#options.timeLimitMs;
+    const { simulates, timeFactor } = TRAITS[profiler];
+    if (measure === null || !simulates) return limitMs;
+    const expectedMs = alone * 1000 * timeFactor;
+    return Math.ceil(Math.min(limitMs * timeFactor, Math.max(LEAST_SIMULATED_MS, OVERTIME * expectedMs)));
+  }
+
+  /** @param remark what else is to be said of it */
+  async #keep(
+    course: Course,
+    { points, beyond, census }: Curve,
+    remark: string | null = null,
+  ): Promise<Answer<Profile>> {
+    const { request, domain, profiler, pages } = course;
+    const notes = [course.note, census && describeCensus(census), remark].filter((note) => note !== null);
+    const profile: Profile = {
+      taskId: request.taskId,
+      inputSize: request.inputSize,
+      command: request.command,
+      profiler,
+      note: notes.join('; ') || null,
+      ...geometryOf(course),
+      cpuModel: this.#deps.board.get(domain.node)?.notice.cpuModel ?? 'unknown',
+      node: domain.node,
+      points,
+      ...(beyond !== null && beyond.length > 0 && { beyond }),
+      ...(pages !== null && { pages }),
+      measuredAtMs: this.#deps.clock.nowMs(),
+    };
+    const outcome = await this.#deps.propose({ type: 'profile-put', profile });
+    if (!outcome.ok) return unavailable(outcome.error);
+    // It was deleted between the last measurement and now.
+    return outcome.value.ok ? succeed(profile) : unknownTask(request.taskId);
+  }
+
+  #wantsCurve(ways: number, course: Course): Pick<Measure, 'wantsCurve'> {
+    const isWhole = ways === geometryOf(course).ways && TRAITS[course.profiler].simulates;
+    return isWhole ? { wantsCurve: true } : {};
+  }
+}
+
+/** The points of the cache, and those beyond it. */
+function splitAt(ways: number, all: readonly ProfilePoint[]) {
+  return { points: all.filter((each) => each.ways <= ways), beyond: all.filter((each) => each.ways > ways) };
+}
+
+/** With `auto` nobody asked for the hours that a simulation of a long program takes. */
+function shorten(course: Course): Course {
+  const { request, profiler, alone } = course;
+  if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || alone <= SIMULATED_UNASKED_S)
+    return course;
+  const note = `the program takes ${alone.toFixed(1)} s by itself, up to ${TRAITS[profiler].timeFactor} times that for each point by ${profiler}; take a smaller input size, or ask for ${profiler} by name`;
+  return { ...course, profiler: 'wallclock', note };
+}
+
+const geometryOf = ({ profiler, domain }: InstrumentChoice): LlcGeometry =>
+  measuredGeometry(profiler, domain);
+
+/** A shim of pyenv or asdf starts some thirty programs before the one that is meant: what is measured are they. */
+function describeCensus({ count, mostly, share }: ProcessCensus): string {
+  const percent = Math.round(share * 100);
+  return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; if that isn't what you mean to measure, name the interpreter itself in the command`;
+}
+
+function refuse({ kind: _, log = '', ...failure }: Failure): Answer<never> {
+  return fail({ ...failure, message: failure.message + log });
+}

@@ -1,0 +1,95 @@
+/** What the runs of a benchmark tell: the times and traffic of its points, or why there are none. Pure. */
+import { LINE_BYTES } from '../../../predictor/cachegrind.ts';
+import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Measurement, Run, RunResult } from '../../../protocols/schema/run.ts';
+import { median } from '../../../protocols/schema/statistics.ts';
+import type { Measure, ProfilePoint } from '../../../protocols/schema/task.ts';
+import { TRAITS } from '../../llc/profiler-traits.ts';
+import { pagesOf } from '../../state/run-times.ts';
+
+/** Why there is no measurement. `instrument`: the program is well, but could not be measured in this way. */
+export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: string } & ApiFailure;
+
+export interface Reading extends Pick<Measurement, 'seconds' | 'processes'> {
+  /** Bytes a second to and from memory; null: not known. */
+  readonly bandwidth: number | null;
+  /** Null: it tells of one number of ways. */
+  readonly curve: readonly ProfilePoint[] | null;
+  /** Of memory, that the program got by itself; null: not known, or it ran under a profiler. */
+  readonly pages: number | null;
+}
+
+export function judge(
+  { spec, state, result, error }: Run,
+  measure: Measure | null,
+  alone: number,
+): Outcome<Reading, Failure> {
+  const reading = result && readingOf(result, measure, alone);
+  if (state === 'succeeded' && reading !== null) {
+    if (measure?.profiler !== 'resctrl' || result?.enforcement === 'enforced') return succeed(reading);
+    const message = `resctrl did not hold the partition of run ${spec.id} (${result?.enforcementReason})`;
+    return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
+  }
+  const ways = `with ${measure?.ways ?? spec.ways} ways`;
+  const told = `its run ${spec.id} ${ways} ${state.replace('_', ' ')}${error ? ` (${error})` : ''}; see /runs/${spec.id}`;
+  if (state === 'lost' || state === 'cancelled') {
+    const message = `the benchmark stopped: ${told}`;
+    return fail({ kind: 'request', code: 'UNAVAILABLE', message, retryAfterSeconds: 2 });
+  }
+  if (measure === null || !TRAITS[measure.profiler].simulates) {
+    return fail({ kind: 'request', code: 'UNPROCESSABLE', message: `the benchmark stopped: ${told}` });
+  }
+  // It has just worked by itself: a program that valgrind can't run, or not in any bearable time.
+  const message = `the program works by itself, but not by ${measure.profiler}: ${told}`;
+  return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
+}
+
+/** @param alone seconds of the program by itself */
+function readingOf(result: RunResult, measure: Measure | null, alone: number): Reading | null {
+  const { executionTimeNs, measurement } = result;
+  if (measure === null)
+    return {
+      seconds: executionTimeNs / 1e9,
+      processes: null,
+      bandwidth: null,
+      curve: null,
+      pages: pagesOf(result) ?? null,
+    };
+  if (measurement === null) return null;
+  const { curve = null, ...rest } = measurement;
+  return {
+    ...rest,
+    bandwidth: bandwidthOf(result, measure, alone),
+    pages: null,
+    curve:
+      curve?.map(({ ways, seconds, llMisses }) =>
+        pointOf(ways, [{ seconds, bandwidth: trafficOf(llMisses, alone) }]),
+      ) ?? null,
+  };
+}
+
+export function pointOf(
+  ways: number,
+  readings: readonly Pick<Reading, 'seconds' | 'bandwidth'>[],
+): ProfilePoint {
+  const seconds = readings.map((reading) => reading.seconds);
+  const known = readings.flatMap(({ bandwidth }) => bandwidth ?? []);
+  return { ways, seconds, ...(known.length > 0 && { bandwidthBytesPerSecond: median(known) }) };
+}
+
+/**
+ * Simulated misses are those of the program in the time that it takes by itself: simulated seconds are of a slower machine.
+ */
+function bandwidthOf(
+  { cacheUse, measurement }: RunResult,
+  { profiler }: Measure,
+  alone: number,
+): number | null {
+  if (profiler === 'resctrl') return cacheUse?.bandwidthBytesPerSecond?.mean ?? null;
+  const misses = measurement?.counts?.llMisses;
+  return misses === undefined ? null : trafficOf(misses, alone);
+}
+
+/** Null for a program that takes no time. */
+const trafficOf = (misses: number, alone: number): number | null =>
+  alone === 0 ? null : (misses * LINE_BYTES) / alone;

@@ -1,0 +1,165 @@
+/**
+ * Runs that wait for something else than a place: for other runs to be over, for the time of their next attempt, or
+ * because their nodes died with them. And runs of any kind that have to have their place by some time: whoever has waited in vain is ended.
+ */
+import { isTerminal, type Run, runsBefore } from '../../../protocols/schema/run.ts';
+import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { Heap, type Heaped } from '../../lib/heap.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Propose } from '../propose.ts';
+
+export interface BlockedRunsDependencies {
+  readonly tables: Pick<Tables, 'run'>;
+  readonly propose: Propose;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** Any other reason for the run to wait; null if there is none. It is polled. */
+  readonly holds: (run: Run) => string | null;
+  /** That nothing but a place is missing any more. */
+  readonly onReady: (run: Run) => void;
+}
+
+interface Moment extends Heaped {
+  readonly runId: string;
+  readonly atMs: number;
+}
+
+/** By when it has to have its place. */
+const deadlineOf = ({
+  spec: { startByMs = Number.POSITIVE_INFINITY, finishByMs = startByMs },
+}: Run): number => Math.min(startByMs, finishByMs);
+
+export class BlockedRuns {
+  readonly #deps: BlockedRunsDependencies;
+  /** At which to look at a run again. It may have its place, or be over, by then. */
+  readonly #moments = new Heap<Moment>((left, right) => left.atMs < right.atMs);
+  readonly #deferred = new Map<string, Run>();
+  /** By the run that has to be over first. */
+  readonly #after = new Map<string, Set<string>>();
+  /** The other way round: by who waits, the runs that aren't over yet. */
+  readonly #before = new Map<string, Set<string>>();
+  /** Of `#deferred`, by tenant with its parts: each submission asks. */
+  readonly #counts = new Map<string, number>();
+
+  constructor(dependencies: BlockedRunsDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Whether a run that is queued isn't to be placed yet. */
+  take(run: Run): boolean {
+    const { id } = run.spec;
+    const [nowMs, deadline] = [this.#deps.clock.nowMs(), deadlineOf(run)];
+    if (Number.isFinite(deadline)) this.#lookAt(id, deadline);
+    const { notBeforeMs = 0 } = run;
+    if (notBeforeMs > nowMs) this.#lookAt(id, notBeforeMs);
+    else if (this.#deps.holds(run) !== null) this.#lookAt(id, nowMs + 1);
+    else if (!this.#waitsForOthers(run)) {
+      this.#drop(id);
+      return false;
+    }
+    // It may just have been ended, and nobody would drop it again.
+    if (this.#deps.tables.run(id)?.state !== 'queued') return true;
+    if (!this.#deferred.has(id)) this.#count(run, 1);
+    this.#deferred.set(id, run);
+    return true;
+  }
+
+  /** Also tells those that waited for it. */
+  over(runId: string): void {
+    this.#drop(runId);
+    const waiting = this.#after.get(runId) ?? [];
+    this.#after.delete(runId);
+    const hasSucceeded = this.#deps.tables.run(runId)?.state === 'succeeded';
+    for (const id of waiting) {
+      const before = this.#before.get(id);
+      const isInVain = !hasSucceeded && this.#deferred.get(id)?.spec.after?.succeeded;
+      if (!isInVain) before?.delete(runId);
+      if (isInVain || before?.size === 0) this.#lookAgain(id);
+    }
+  }
+
+  /** To be called from time to time. */
+  look(): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (let due = this.#moments.first; due && due.atMs <= nowMs; due = this.#moments.first) {
+      this.#moments.remove(due);
+      const run = this.#deps.tables.run(due.runId);
+      if (run?.state !== 'queued') continue;
+      if (deadlineOf(run) <= nowMs)
+        this.#end(run, 'timed_out', 'it did not start in the time that it was given');
+      else this.#lookAgain(due.runId);
+    }
+  }
+
+  /** What a run waits for, as a clause; null: for a place, or nothing. */
+  whyOf(run: Run): string | null {
+    const { spec, notBeforeMs = 0 } = run;
+    if (!this.#deferred.has(spec.id)) return null;
+    const waitMs = notBeforeMs - this.#deps.clock.nowMs();
+    if (waitMs > 0) return `it is tried again in ${Math.ceil(waitMs / 1000)} s`;
+    const [first = spec.after?.runId, ...others] = this.#before.get(spec.id) ?? [];
+    const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
+    return this.#deps.holds(run) ?? `run ${which} to be over first`;
+  }
+
+  /** How many are of a tenant and its parts. */
+  within(tenant: string): number {
+    return this.#counts.get(tenant) ?? 0;
+  }
+
+  #count({ spec }: Run, by: 1 | -1): void {
+    for (const name of lineageOf(tenantOf(spec))) this.#counts.set(name, this.within(name) + by);
+  }
+
+  #drop(runId: string): void {
+    const run = this.#deferred.get(runId);
+    if (run === undefined) return;
+    this.#deferred.delete(runId);
+    this.#count(run, -1);
+    for (const id of this.#before.get(runId) ?? []) this.#after.get(id)?.delete(runId);
+    this.#before.delete(runId);
+  }
+
+  #lookAt(runId: string, atMs: number): void {
+    this.#moments.add({ runId, atMs, place: -1 });
+  }
+
+  #lookAgain(runId: string): void {
+    const run = this.#deps.tables.run(runId);
+    if (run?.state === 'queued' && this.#deferred.has(runId) && !this.take(run)) this.#deps.onReady(run);
+  }
+
+  /** If one of them can't succeed any more, this one ends. */
+  #waitsForOthers(run: Run): boolean {
+    const { after, id } = run.spec;
+    if (after === undefined) return false;
+    // Feature level 1 can evict a parent. Its success counts only if this master saw it, or the run has started before.
+    const unconfirmed =
+      after.succeeded && run.attempts === 0 ? [...(this.#before.get(id) ?? runsBefore(after))] : [];
+    const expired = unconfirmed.find((each) => this.#deps.tables.run(each) === undefined);
+    if (expired !== undefined) {
+      this.#end(
+        run,
+        'cancelled',
+        `its parent run ${expired} has expired and is not known to have succeeded; submit both again`,
+      );
+      return true;
+    }
+    const others = runsBefore(after).flatMap((each) => this.#deps.tables.run(each) ?? []);
+    const failed = others.find((other) => isTerminal(other) && other.state !== 'succeeded');
+    if (after.succeeded && failed !== undefined) {
+      this.#end(run, 'cancelled', `run ${failed.spec.id}, after which it was to start, did not succeed`);
+      return true;
+    }
+    const before = others.filter((other) => !isTerminal(other)).map(({ spec }) => spec.id);
+    if (before.length === 0) return false;
+    this.#before.set(id, new Set(before));
+    for (const each of before) this.#after.set(each, (this.#after.get(each) ?? new Set()).add(id));
+    return true;
+  }
+
+  #end(run: Run, state: 'timed_out' | 'cancelled', reason: string): void {
+    const atMs = Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs);
+    void this.#deps.propose({ type: 'run-expire', runId: run.spec.id, state, reason, atMs });
+  }
+}

@@ -1,0 +1,258 @@
+/**
+ * Brings assigned runs to their workers. A dispatch is fenced by (term, attempt) and may be repeated: the
+ * worker takes the same one twice as one. A node that refused or could not be reached is left alone for a
+ * while, so that the queue does not run against it.
+ */
+
+import type { CacheGeometry } from '../../../predictor/types.ts';
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Command } from '../../../protocols/schema/command.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import type { TraceParent } from '../../../protocols/schema/trace.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import { leastWays } from '../../scheduler/capacity/offers.ts';
+import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
+import type { Tables } from '../../state/tables.ts';
+import { type Tracing, traced } from '../../tracing/tracing.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import { dispatchFields } from '../functions/function-call.ts';
+import type { Propose } from '../propose.ts';
+
+/** A worker may have to fetch the task's file before it answers. */
+const DISPATCH_TIMEOUT_MS = 60_000;
+const SUSPECT_UNREACHABLE_MS = 5_000;
+const SUSPECT_REFUSED_MS = 500;
+/** A node that goes on failing is left alone for twice as long each time, up to this. */
+const LONGEST_SUSPECT_MS = 30_000;
+/** Dispatches that a node may have before it has answered: one that takes runs and says nothing gets no more. */
+const MAX_UNANSWERED = 64;
+
+/** Refusals that tell of the node alone, and don't count for the run: that it stops, or has less room than it said. */
+const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
+
+/** Which attempt of a run, and by whose order. */
+type Fence = Pick<Dispatch, 'attempt' | 'term'>;
+
+/** What is to be known of an attempt that came to nothing. */
+type Marks = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
+
+export interface DispatcherDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly propose: Propose;
+  readonly vault: Pick<SecretService, 'open'>;
+  /** What a run is expected to take with 1, 2, … ways of a cache; null: it is lent no spare ones. */
+  readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
+  /** Share of its time that a run waits for memory although it has the whole cache. */
+  readonly waiting: (run: RunSpec, cache: CacheGeometry) => number;
+  /** Of this master: workers take no orders of an earlier one. */
+  readonly term: () => number;
+  readonly call: Mesh['call'];
+  /** Absent: nobody collects traces. */
+  readonly tracing?: Tracing;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const traceTold = (traceparent: TraceParent | undefined): Pick<Dispatch, 'traceparent'> =>
+  traceparent === undefined ? {} : { traceparent };
+
+const failureOf = (answer: Awaited<ReturnType<Mesh['call']>>): string | null => {
+  if (!answer.ok) return answer.error.message;
+  return answer.value.type === 'refused' ? answer.value.message : null;
+};
+
+export class Dispatcher {
+  readonly #deps: DispatcherDependencies;
+  readonly #sent = new Map<string, { readonly attempt: number; acknowledged: boolean }>();
+  /** Until when (monotonic) a node is left alone, and how often in a row it has failed. */
+  readonly #suspects = new Map<NodeId, { readonly untilMs: number; readonly failures: number }>();
+  readonly #unanswered = new Map<NodeId, number>();
+
+  constructor(dependencies: DispatcherDependencies) {
+    this.#deps = dependencies;
+  }
+
+  isSuspect(node: NodeId): boolean {
+    const suspect = this.#suspects.get(node);
+    return suspect !== undefined && suspect.untilMs > this.#deps.clock.monotonicMs();
+  }
+
+  /** How many more runs a node may be sent now. */
+  credit(node: NodeId): number {
+    return MAX_UNANSWERED - (this.#unanswered.get(node) ?? 0);
+  }
+
+  /** Whether this master has brought the run's current attempt to its worker: null when it never tried. */
+  acknowledged(run: Run): boolean | null {
+    const sent = this.#sent.get(run.spec.id);
+    return sent && sent.attempt === run.assignment?.attempt ? sent.acknowledged : null;
+  }
+
+  forget(runId: string): void {
+    this.#sent.delete(runId);
+  }
+
+  async send(run: Run): Promise<void> {
+    const { assignment, spec } = run;
+    const task = this.#deps.tables.task(spec.taskId);
+    if (!assignment || !task || !isPlaced(run)) return;
+    const fields = dispatchFields(this.#deps.tables, task, spec);
+    if (!fields.ok) return this.fail(run, fields.error);
+    const isBuild = spec.build !== undefined;
+    const secrets = isBuild ? succeed([]) : this.#secrets(run, task);
+    if (!secrets.ok) {
+      // Not given up: reconciliation tries what was never sent again, and the key may have come by then.
+      if (secrets.error.code === 'NO_KEY') this.#deps.logger.warn({ run: spec.id }, secrets.error.message);
+      else await this.requeue(run, secrets.error.message);
+      return;
+    }
+    const sent = { attempt: assignment.attempt, acknowledged: false };
+    this.#sent.set(spec.id, sent);
+    const order: Dispatch = {
+      runId: spec.id,
+      attempt: assignment.attempt,
+      term: assignment.term,
+      taskId: task.id,
+      fileName: task.fileName,
+      sha256: task.sha256,
+      command: spec.command,
+      parameters: spec.parameters,
+      secrets: secrets.value,
+      timeLimitMs: this.#timeLimitMs(spec),
+      domain: assignment.domain,
+      ways: assignment.ways,
+      measure: spec.measure,
+      sensitive: spec.sensitive,
+      ...(task.warm !== undefined && { warm: task.warm }),
+      ...(spec.needs?.memoryBytes !== undefined && { memoryBytes: spec.needs.memoryBytes }),
+      ...(spec.needs?.cpus !== undefined && { cpuLimit: spec.needs.cpus }),
+      ...(task.entry !== undefined && { entry: task.entry }),
+      ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
+      ...fields.value,
+      ...this.#forCache(run, assignment),
+    };
+    const step = {
+      cause: this.#deps.tracing?.ofRun(spec),
+      name: 'dispatch',
+      side: 'client',
+      attributes: { 'fsched.node': assignment.node, 'fsched.attempt': assignment.attempt },
+    } as const;
+    const answer = await traced(
+      this.#deps,
+      step,
+      (at) => this.#call(assignment.node, { ...order, ...traceTold(at ?? spec.traceparent) }),
+      failureOf,
+    );
+    if (answer.ok && answer.value.type === 'ok') {
+      sent.acknowledged = true;
+      this.#suspects.delete(assignment.node);
+      return;
+    }
+    // The worker knows a newer attempt, or it has finished this one: its report says more than we know.
+    if (answer.ok && answer.value.type === 'refused' && answer.value.code === 'STALE') return;
+    const why = !answer.ok
+      ? `its node could not be reached (${answer.error.message})`
+      : answer.value.type === 'refused'
+        ? `its node refused it (${answer.value.message})`
+        : `its node answered ${answer.value.type}`;
+    this.#suspect(assignment.node, answer.ok ? SUSPECT_REFUSED_MS : SUSPECT_UNREACHABLE_MS);
+    const isOfNode = answer.ok && answer.value.type === 'refused' && NODE_CODES.includes(answer.value.code);
+    await this.requeue(run, why, isOfNode ? { excused: true } : {});
+  }
+
+  /** What is left of it, where it has to be finished before. */
+  #timeLimitMs({ timeLimitMs, finishByMs = Number.POSITIVE_INFINITY }: RunSpec): number {
+    return Math.max(1, Math.min(timeLimitMs, finishByMs - this.#deps.clock.nowMs()));
+  }
+
+  /** Measurements are made without a limit. */
+  #forCache(
+    { spec }: Run,
+    { node, domain, ways }: Assignment,
+  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields'> {
+    const { tables, board } = this.#deps;
+    const llc = board.get(node)?.notice.domains.find(({ id }) => id === domain);
+    if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return {};
+    const needed = neededBandwidth(tables.profiles(spec.taskId), spec, ways * llc.wayBytes);
+    const slowdowns = this.#deps.slowdowns(spec, ways, llc);
+    return {
+      ...(needed !== null && { bandwidthBytesPerSecond: needed }),
+      ...(slowdowns !== null && { slowdowns }),
+      ...(spec.yields === true && {
+        yields: { wanted: leastWays(spec), waiting: this.#deps.waiting(spec, llc) },
+      }),
+    };
+  }
+
+  /** The run's own come before the task's of the same name. */
+  #secrets({ spec }: Run, task: Task): ReturnType<SecretService['open']> {
+    const own = this.#deps.vault.open(`run ${spec.id}`, spec.secrets);
+    if (!own.ok) return own;
+    const names = new Set(own.value.map(({ name }) => name));
+    const others = task.secrets.filter(({ name }) => !names.has(name));
+    const shared = this.#deps.vault.open(`task ${task.id}`, others);
+    return shared.ok ? succeed([...shared.value, ...own.value]) : shared;
+  }
+
+  /** Gives up the run's current attempt. */
+  async requeue(run: Run, reason: string, marks: Marks = {}): Promise<void> {
+    const { assignment, spec } = run;
+    if (!assignment) return;
+    this.#deps.logger.warn(
+      { run: spec.id, node: assignment.node, attempt: assignment.attempt, reason },
+      'run requeued',
+    );
+    await this.#deps.propose({
+      type: 'run-requeue',
+      runId: spec.id,
+      attempt: assignment.attempt,
+      reason,
+      atMs: this.#deps.clock.nowMs(),
+      ...marks,
+    });
+  }
+
+  /** The run has failed, though its node tells nothing of it. */
+  async fail(run: Run, error: string): Promise<void> {
+    const { assignment, spec } = run;
+    if (!assignment) return;
+    const { node, attempt, term } = assignment;
+    this.#deps.logger.error({ run: spec.id, node, attempt, reason: error }, 'run given up');
+    const atMs = Math.max(this.#deps.clock.nowMs(), assignment.atMs, run.startedAtMs ?? 0);
+    const end = { state: 'failed', result: null, error, atMs } as const;
+    await this.#deps.propose({ type: 'run-finish', runId: spec.id, attempt, term, ...end });
+  }
+
+  /** Tells the worker to end an attempt. If this gets lost, reconciliation says it again. */
+  cancel(node: NodeId, runId: string, { attempt, term }: Fence): void {
+    void this.#deps.call(node, { type: 'cancel', runId, attempt, term, masterTerm: this.#deps.term() });
+  }
+
+  async #call(node: NodeId, dispatch: Dispatch): ReturnType<Mesh['call']> {
+    const request = { type: 'dispatch', dispatch, masterTerm: this.#deps.term() } as const;
+    const count = (by: number): number => (this.#unanswered.get(node) ?? 0) + by;
+    this.#unanswered.set(node, count(1));
+    try {
+      return await this.#deps.call(node, request, { timeoutMs: DISPATCH_TIMEOUT_MS });
+    } finally {
+      if (count(-1) === 0) this.#unanswered.delete(node);
+      else this.#unanswered.set(node, count(-1));
+    }
+  }
+
+  /** Those that fail together count as one. */
+  #suspect(node: NodeId, forMs: number): void {
+    const now = this.#deps.clock.monotonicMs();
+    const known = this.#suspects.get(node);
+    if (known !== undefined && known.untilMs > now) return;
+    const failures = known?.failures ?? 0;
+    const untilMs = now + Math.min(LONGEST_SUSPECT_MS, forMs * 2 ** failures);
+    this.#suspects.set(node, { untilMs, failures: failures + 1 });
+  }
+}

@@ -1,0 +1,60 @@
+/** Maps a client's Idempotency-Key to the key in the run table, which all tenants share. */
+import { createHash } from 'node:crypto';
+import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { dueOfKey } from '../../../protocols/schema/schedule.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { asUnavailable } from '../../history/lookup.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import type { Tables } from '../../state/tables.ts';
+
+export interface KeyScope {
+  /** The tenant that is hashed into the key; null stores the key as it was sent. */
+  readonly namespace: string | null;
+  /** Whether the request could have created a run of this tenant. */
+  readonly owns: (tenant: string) => boolean;
+}
+
+/** Headers are ASCII, so no client can send a key with this prefix. */
+const FALLBACK_PREFIX = '§';
+
+const digest = (namespace: string, key: string): string =>
+  createHash('sha256').update(`${namespace}\n${key}`).digest('hex');
+
+function candidatesOf(key: string, namespace: string | null): readonly [primary: string, fallback: string] {
+  const hashed = digest(namespace ?? '', key);
+  return [namespace === null ? key : hashed, FALLBACK_PREFIX + hashed];
+}
+
+/** The key to store, and the run that already has it, in memory or in the archive. */
+export async function resolveKey(
+  history: Pick<RunHistory, 'withKeys'>,
+  sent: string | null,
+  scope: KeyScope,
+): Promise<Answer<{ readonly key: string | null; readonly run?: Run | undefined }>> {
+  if (sent === null) return succeed({ key: null });
+  return history
+    .withKeys(dueOfKey(sent) === null ? candidatesOf(sent, scope.namespace) : [sent])
+    .then((runs) => {
+      const key = storedKey({ runWithKey: (each) => runs.get(each) }, sent, scope) ?? sent;
+      return succeed({ key, run: runs.get(key) });
+    }, asUnavailable);
+}
+
+/**
+ * The primary key keeps the format of stored runs, so that a retry still finds its run after an upgrade. That format can
+ * collide across tenants: an operator may run any tenant's task by id, and an unhashed key may equal a hashed one. A
+ * request whose primary key belongs to another tenant's run gets a fallback key.
+ */
+export function storedKey(
+  tables: Pick<Tables, 'runWithKey'>,
+  key: string | null,
+  { namespace, owns }: KeyScope,
+): string | null {
+  if (key === null || dueOfKey(key) !== null) return key;
+  const [primary, fallback] = candidatesOf(key, namespace);
+  const holder = tables.runWithKey(primary);
+  if (holder) return owns(tenantOf(holder.spec)) ? primary : fallback;
+  // The run that forced the fallback may have expired since.
+  return tables.runWithKey(fallback) ? fallback : primary;
+}

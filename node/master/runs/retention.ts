@@ -1,0 +1,51 @@
+/** Retention at feature level 1, for all tenants together. From level 2 on, `archive/archiver.ts` applies it. */
+
+import { supports } from '../../../protocols/schema/features.ts';
+import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Propose } from '../propose.ts';
+
+const PERIOD_MS = 10_000;
+
+export interface RetentionOptions {
+  /** Null, like the other: as there is room. */
+  readonly keepRuns: number | null;
+  readonly keepRunsFor: number | null;
+}
+
+export interface RetentionDependencies {
+  readonly tables: Pick<Tables, 'runs' | 'featureLevel'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+}
+
+export class Retention {
+  readonly #options: RetentionOptions;
+  readonly #deps: RetentionDependencies;
+  #stop: Cancel | null = null;
+
+  constructor(options: RetentionOptions, dependencies: RetentionDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
+  }
+
+  stop(): void {
+    this.#stop?.();
+  }
+
+  #look(): void {
+    const { keepRuns, keepRunsFor } = this.#options;
+    const keep = keepRuns ?? MAX_KEPT_RUNS;
+    const { tables, propose, clock } = this.#deps;
+    if (supports(tables.featureLevel, 'runHistory')) return;
+    const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, clock.nowMs() - keepRunsFor);
+    const over = [...tables.runs()].filter(isTerminal);
+    const isDue = over.length > keep || over.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);
+    if (isDue) void propose({ type: 'runs-forget', endedBeforeMs, keep });
+  }
+}

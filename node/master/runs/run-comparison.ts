@@ -1,0 +1,56 @@
+/** Compares a repeated request with the run that its idempotency key already created. Pure. */
+import { isDeepStrictEqual } from 'node:util';
+import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
+import type { Needs } from '../../../protocols/schema/fields.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { hasParameters, hasSecrets } from '../../state/inputs.ts';
+import { type CallRequest, outputsOf } from '../functions/function-call.ts';
+import { sizeCall } from '../functions/input-size.ts';
+import type { RunRequest } from '../requests.ts';
+
+export function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
+  const { spec } = run;
+  const what = changed(spec);
+  if (what === null) return succeed(run);
+  return fail({
+    code: 'CONFLICT',
+    message: `the Idempotency-Key already made run ${spec.id}, which asked for something else (${what} differs); use a new key`,
+  });
+}
+
+/** What a request asks for that a run does not, as the request names it; null: nothing. */
+export type Compare = (spec: RunSpec) => string | null;
+
+export const firstOf = (same: Readonly<Record<string, boolean>>): string | null =>
+  Object.entries(same).find(([, isSame]) => !isSame)?.[0] ?? null;
+
+/** What a request left to the task isn't known any more. */
+export const comparedNeeds = ({ needs }: RunSpec, { memoryBytes, cpus }: Needs = {}) => ({
+  memory_bytes: memoryBytes === undefined || memoryBytes === needs?.memoryBytes,
+  cpus: cpus === undefined || cpus === needs?.cpus,
+});
+
+/** @param task the version that the run used; undefined if it was deleted, and its settings with it */
+export function comparedInput(
+  spec: RunSpec,
+  task: Task | undefined,
+  request: CallRequest & Pick<RunRequest, 'secrets' | 'maxSlowdown'>,
+): Readonly<Record<string, boolean>> {
+  const { inputSize = null, parameters = null, inputs = [], secrets, maxSlowdown } = request;
+  const sized = sizeCall(task ?? {}, { inputSize, parameters, files: null });
+  const call = sized.ok ? sized.value : null;
+  const stored = (spec.inputs ?? []).map((input) =>
+    'sha256' in input ? { name: input.name, sha256: input.sha256 } : input,
+  );
+  return {
+    input_size: call !== null && (call.sizeGuess !== undefined || call.inputSize === spec.inputSize),
+    parameters: hasParameters(spec, parameters) || (call !== null && hasParameters(spec, call.parameters)),
+    inputs: isDeepStrictEqual(stored, inputs),
+    outputs: task === undefined || isDeepStrictEqual(spec.outputs ?? [], outputsOf(task, request)),
+    secrets: hasSecrets(spec, secrets),
+    // A run without a prediction does not record the slowdown that it allowed.
+    max_slowdown: spec.choice === null || spec.choice.maxSlowdown === (maxSlowdown ?? DEFAULT_MAX_SLOWDOWN),
+  };
+}

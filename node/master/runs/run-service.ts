@@ -1,0 +1,317 @@
+/** Runs as clients ask for them: predicted, admitted, awaited. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { supports } from '../../../protocols/schema/features.ts';
+import { MAX_WAYS, type Needs } from '../../../protocols/schema/fields.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Mode,
+  type Run,
+  type RunChoice,
+  type RunSpec,
+  runsBefore,
+} from '../../../protocols/schema/run.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { isAfter } from '../../state/inputs.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import type { ArchiveWriter } from '../archive/writer.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { type CallRequest, type FunctionCall, prepareCall } from '../functions/function-call.ts';
+import { resolveFunction } from '../names.ts';
+import type { ExecuteRequest, RunRequest, SubmitRequest } from '../requests.ts';
+import { recordedChoice, type WayPlan, type WayPlanner } from '../sizing/way-planner.ts';
+import { resolveKey } from './idempotency-keys.ts';
+import { type Compare, comparedInput, comparedNeeds, firstOf, sameOrConflict } from './run-comparison.ts';
+import type { SchedulingLoop } from './scheduling-loop.ts';
+
+export interface RunServiceOptions {
+  readonly timeLimitMs: number;
+}
+
+export interface RunServiceDependencies {
+  readonly tables: Tables;
+  readonly history: Pick<RunHistory, 'withKeys'>;
+  readonly writer: Pick<ArchiveWriter, 'holdParents'>;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly scheduler: Pick<SchedulingLoop, 'admit'>;
+  readonly planner: Pick<WayPlanner, 'plan'>;
+  readonly vault: Pick<SecretService, 'seal'>;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+type SpecOf = Pick<RunSpec, 'idempotencyKey' | 'traceparent'> & { readonly timeLimitMs?: number | null };
+
+/** What it is given of the cache, and why. */
+interface Share {
+  readonly mode: Mode;
+  readonly ways: number;
+  readonly choice: RunChoice | null;
+  /** As of `RunSpec`. */
+  readonly sensitive: boolean;
+  /** The same. */
+  readonly yields?: true;
+}
+
+const share = (plan: WayPlan): Share => ({
+  mode: plan.mode,
+  ways: plan.ways,
+  choice: recordedChoice(plan),
+  sensitive: plan.sensitive,
+  ...(plan.yields && { yields: true }),
+});
+
+/** How one run of a benchmark differs from any other. `ways` are reserved. */
+export type MeasurePlan = Pick<RunSpec, 'ways' | 'measure' | 'pinnedTo' | 'timeLimitMs'> &
+  Partial<Pick<RunSpec, 'idempotencyKey'>>;
+
+export class RunService {
+  readonly #options: RunServiceOptions;
+  readonly #deps: RunServiceDependencies;
+
+  constructor(options: RunServiceOptions, dependencies: RunServiceDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  /** Null: nothing is known of the cache that the task needs, and so nothing is run unless it says that it shall be. */
+  async run(request: RunRequest): Promise<Answer<Run | null>> {
+    const changed: Compare = (spec) =>
+      firstOf({
+        task_id: spec.taskId === request.taskId,
+        command: [spec.command, this.#deps.tables.task(spec.taskId)?.deployment?.handler?.runtime].includes(
+          request.command ?? spec.command,
+        ),
+        ...comparedInput(spec, this.#deps.tables.task(spec.taskId), request),
+        race: request.race === spec.race,
+      });
+    // Before its task is looked for, which may have been deleted since.
+    const { within = null } = request;
+    const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
+      namespace: within,
+      owns: (owner) => within === null || isWithin(owner, within),
+    });
+    if (!keyed.ok) return keyed;
+    const { key, run: repeated } = keyed.value;
+    if (repeated) return sameOrConflict(repeated, changed);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
+    const task = taskOf(this.#deps.tables, request);
+    if (!task) return unknownTask(request.taskId);
+    const call = this.#prepare(task, request);
+    if (!call.ok) return call;
+    const plan = this.#plan(task, call.value, request.maxSlowdown);
+    if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
+    const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
+    return await this.#admit({ ...spec, ...(request.race && { race: true }) }, request.secrets, changed);
+  }
+
+  /** As `run`, but a function that was never benchmarked runs too, with an equal share of a domain. */
+  submit(request: SubmitRequest): Promise<Answer<Run>> {
+    return this.#submit(request, (admit) => admit());
+  }
+
+  /** Makes the checks of `submit` without creating a run. */
+  validate(request: SubmitRequest): Promise<Answer<unknown>> {
+    return this.#submit(request, async () => succeed(null));
+  }
+
+  async #submit<T>(
+    request: SubmitRequest,
+    onValid: (admit: () => Promise<Answer<Run>>) => Promise<Answer<T>>,
+  ): Promise<Answer<Run | T>> {
+    const { tables } = this.#deps;
+    const {
+      tenant = DEFAULT_TENANT,
+      timeLimitMs = null,
+      priority,
+      startByMs,
+      finishByMs,
+      after,
+      retry,
+      requires,
+      prefers,
+      spread,
+      race,
+      needs,
+    } = request;
+    const { within } = request;
+    const resolved =
+      request.taskId === undefined
+        ? resolveFunction(tables, { tenant, name: request.functionName })
+        : pinnedTask(tables, request.taskId);
+    // By name: a newer task may have taken it since. That of a deleted task isn't known any more.
+    const isAsked = (task: Task | undefined) =>
+      [undefined, request.functionName].includes(task?.name) ||
+      (resolved.ok && task?.id === resolved.value.id);
+    const urgency = {
+      ...(priority !== undefined && { priority }),
+      ...(startByMs !== undefined && { startByMs }),
+      ...(finishByMs !== undefined && { finishByMs }),
+      ...(after !== undefined && { after }),
+      ...(retry !== undefined && { retry }),
+      ...(requires !== undefined && { requires }),
+      ...(prefers !== undefined && { prefers }),
+      ...(spread !== undefined && { spread }),
+      ...(race !== undefined && { race }),
+      ...(needs !== undefined && { needs }),
+    };
+    // Not its deadlines: they may be told as of now.
+    const changed: Compare = (spec) =>
+      firstOf({
+        tenant: tenantOf(spec) === tenant,
+        function_name: isAsked(tables.task(spec.taskId)),
+        ...comparedInput(spec, tables.task(spec.taskId), request),
+        time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
+        priority: (priority ?? 0) === (spec.priority ?? 0),
+        after: isAfter(spec, after),
+        retries: isDeepStrictEqual(retry, spec.retry),
+        requires: isDeepStrictEqual(requires, spec.requires),
+        prefers: isDeepStrictEqual(prefers, spec.prefers),
+        spread: spread === spec.spread,
+        race: race === spec.race,
+        ...comparedNeeds(spec, needs),
+      });
+    const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
+      namespace: tenant === DEFAULT_TENANT ? null : tenant,
+      owns: (owner) => owner === tenant,
+    });
+    if (!keyed.ok) return keyed;
+    const { key, run: repeated } = keyed.value;
+    if (repeated) return sameOrConflict(repeated, changed);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
+    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (!resolved.ok) return resolved;
+    const task = resolved.value;
+    const missing = runsBefore(after).find((id) => {
+      const run = tables.run(id);
+      return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
+    });
+    if (missing !== undefined)
+      return fail({ code: 'NOT_FOUND', message: `there is no run ${missing} to be carried out after` });
+    if (request.requiresHandler && !task.deployment?.handler) {
+      const message = `${task.name} is a plain program and has no return value: run it with POST /submit`;
+      return fail({ code: 'UNPROCESSABLE', message });
+    }
+    const call = this.#prepare(task, request);
+    if (!call.ok) return call;
+    return await onValid(() => {
+      const plan = this.#plan(task, call.value, request.maxSlowdown);
+      const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
+      const own = { ...planned, ...urgency, ...needsOf(task, needs), ...request.item };
+      return this.#admit(own, request.secrets, changed);
+    });
+  }
+
+  /** One measurement of a benchmark. */
+  async measure(
+    request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,
+    plan: MeasurePlan,
+  ): Promise<Answer<Run>> {
+    const task = this.#deps.tables.task(request.taskId);
+    if (!task) return unknownTask(request.taskId);
+    const held = await this.#deps.writer.holdParents(request);
+    if (!held.ok) return held;
+    using _parents = held.value;
+    const call = this.#prepare(task, request);
+    if (!call.ok) return call;
+    const spec = this.#spec(
+      task,
+      call.value,
+      { ...request, idempotencyKey: null },
+      { mode: 'INOP', ways: plan.ways, choice: null, sensitive: true },
+    );
+    return await this.#deps.scheduler.admit({ ...spec, ...plan, purpose: 'benchmark' });
+  }
+
+  #prepare(task: Task, request: CallRequest): Answer<FunctionCall> {
+    const supported =
+      (request.inputs ?? request.outputs) === undefined ? null : requireFeature('functions', this.#deps);
+    return supported?.ok === false ? supported : prepareCall(this.#deps.tables, task, request);
+  }
+
+  #plan(task: Task, { command, inputSize, sizeGuess }: FunctionCall, maxSlowdown: number | null): Share {
+    const { planner } = this.#deps;
+    return share(
+      planner.plan(task, { command, inputSize, maxSlowdown, ...(sizeGuess && { isGuessed: true }) }),
+    );
+  }
+
+  #spec(task: Task, { sizeGuess, ...call }: FunctionCall, request: SpecOf, share: Share): RunSpec {
+    return {
+      id: this.#deps.random.id(),
+      taskId: task.id,
+      ...call,
+      ...(sizeGuess && supports(this.#deps.tables.featureLevel, 'functions') && { sizeGuess }),
+      droppedParameters: null,
+      secrets: [],
+      purpose: 'run',
+      ...share,
+      ways: Math.min(share.ways, mostWays(this.#deps.tables, tenantOf(task))),
+      pinnedTo: null,
+      measure: null,
+      timeLimitMs: request.timeLimitMs ?? task.settings?.timeLimitMs ?? this.#options.timeLimitMs,
+      idempotencyKey: request.idempotencyKey,
+      createdAtMs: this.#deps.clock.nowMs(),
+      ...(task.tenant !== undefined && { tenant: task.tenant }),
+      ...needsOf(task),
+      ...(request.traceparent !== undefined && { traceparent: request.traceparent }),
+    };
+  }
+
+  /**
+   * Of two requests with one key that come together, both find no run before; the tables take one, and the other is
+   * told of it.
+   */
+  async #admit(spec: RunSpec, secrets: readonly Secret[], changed: Compare): Promise<Answer<Run>> {
+    const sealed = await this.#deps.vault.seal(`run ${spec.id}`, secrets);
+    if (!sealed.ok) return sealed;
+    const admitted = await this.#deps.scheduler.admit({ ...spec, secrets: sealed.value });
+    if (!admitted.ok || admitted.value.spec.id === spec.id) return admitted;
+    return sameOrConflict(admitted.value, changed);
+  }
+}
+
+function pinnedTask(tables: Pick<Tables, 'task'>, id: string): Answer<Task> {
+  const task = tables.task(id);
+  return task ? succeed(task) : unknownTask(id);
+}
+
+/** Of a tenant that may have fewer, no run is given more. */
+const mostWays = ({ tenants }: Pick<Tables, 'tenants'>, tenant: string): number =>
+  Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
+
+/** What a run doesn't say its task does. */
+function needsOf(task: Pick<Task, 'needs'>, own: Needs = {}): Pick<RunSpec, 'needs'> {
+  const needs = { ...task.needs, ...own };
+  return Object.keys(needs).length === 0 ? {} : { needs };
+}
+
+/** As far as whoever asks may see it. */
+export function taskOf(
+  tables: Pick<Tables, 'task'>,
+  { taskId, within = null }: Pick<ExecuteRequest, 'taskId' | 'within'>,
+): Task | undefined {
+  const task = tables.task(taskId);
+  return task && !task.staged && (within === null || isWithin(tenantOf(task), within)) ? task : undefined;
+}
+
+export function unknownTask(id: string): {
+  readonly ok: false;
+  readonly error: { code: 'NOT_FOUND'; message: string };
+} {
+  return fail({
+    code: 'NOT_FOUND',
+    message: `there is no task ${id}; upload it to /controller/task/new first`,
+  });
+}

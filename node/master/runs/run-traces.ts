@@ -1,0 +1,102 @@
+import type { Command } from '../../../protocols/schema/command.ts';
+import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Span, Tracing } from '../../tracing/tracing.ts';
+
+export interface RunTracesDependencies {
+  readonly tables: Pick<Tables, 'onApplied' | 'run' | 'task'>;
+  readonly tracing: Tracing;
+  readonly clock: Clock;
+}
+
+/**
+ * Tells of runs what stands in the tables: the whole of one once it is over, how long it took to commit it, and how long
+ * it waited for each of its places. The places of spans follow from the run, so one that began under another master is
+ * told whole.
+ */
+export class RunTraces {
+  readonly #deps: RunTracesDependencies;
+  /** Since when runs wait that had a place before. */
+  readonly #requeued = new Map<string, number>();
+  #stop: Cancel | null = null;
+
+  constructor(dependencies: RunTracesDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.tables.onApplied((command, result) => {
+      if (result.ok) this.#see(command);
+    });
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#requeued.clear();
+  }
+
+  #see(command: Command): void {
+    const { tables, clock } = this.#deps;
+    switch (command.type) {
+      case 'run-create': {
+        const { spec } = command;
+        // Of a request that was repeated there is none by this id.
+        if (tables.run(spec.id) === undefined) return;
+        this.#part(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
+        return;
+      }
+      case 'run-assign': {
+        const run = tables.run(command.runId);
+        if (run === undefined) return;
+        const fromMs = this.#requeued.get(command.runId) ?? run.spec.createdAtMs;
+        this.#requeued.delete(command.runId);
+        this.#part(run.spec, { name: 'queue', fromMs, toMs: command.assignment.atMs });
+        return;
+      }
+      case 'run-finish':
+      case 'run-requeue':
+      case 'run-expire':
+      case 'run-cancel': {
+        const run = tables.run(command.runId);
+        if (run === undefined) return;
+        if (isTerminal(run)) {
+          this.#whole(run);
+          // A second attempt that was still there has ended with it.
+          const rival = run.rival && run.rival.ended === undefined && tables.run(run.rival.runId);
+          if (rival) this.#whole(rival);
+        } else if (run.state === 'queued') this.#requeued.set(command.runId, command.atMs);
+      }
+    }
+  }
+
+  #part(spec: Run['spec'], span: Pick<Span, 'name' | 'fromMs' | 'toMs'>): void {
+    const { tracing } = this.#deps;
+    const cause = tracing.ofRun(spec);
+    if (cause !== null) tracing.tell({ ...span, cause, at: tracing.within(cause) });
+  }
+
+  #whole({ spec, state, assignment, attempts, finishedAtMs, error }: Run): void {
+    const { tracing, tables, clock } = this.#deps;
+    this.#requeued.delete(spec.id);
+    const at = tracing.ofRun(spec);
+    if (at === null) return;
+    const name = tables.task(spec.taskId)?.name ?? spec.taskId;
+    tracing.tell({
+      at,
+      cause: spec.traceparent ?? null,
+      name: `${spec.purpose} ${name}`,
+      fromMs: spec.createdAtMs,
+      toMs: finishedAtMs ?? clock.nowMs(),
+      attributes: {
+        'fsched.run': spec.id,
+        'fsched.task': spec.taskId,
+        'fsched.state': state,
+        'fsched.input_size': spec.inputSize,
+        'fsched.attempts': attempts,
+        ...(assignment !== null && { 'fsched.node': assignment.node, 'fsched.ways': assignment.ways }),
+      },
+      error: state === 'succeeded' ? null : (error ?? state),
+    });
+  }
+}

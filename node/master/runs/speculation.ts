@@ -1,0 +1,102 @@
+/**
+ * Runs that take much longer than they should, for their node is sick or overrun. Those that were submitted with this wish
+ * get a second attempt on another node (`state/races.ts` has what becomes of the two): a program may do something outside,
+ * so none is carried out twice unasked. Who waits comes first: there is a second attempt only where a place is left.
+ */
+
+import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
+import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
+import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import type { SchedulingLoop } from './scheduling-loop.ts';
+
+const PERIOD_MS = 1_000;
+/** Nobody is raced for less: what is short is over before a second attempt has begun. */
+const LEAST_MS = 5_000;
+/** Second attempts that are made together: where all are slow it isn't the fault of a node. */
+const AT_ONCE = 8;
+
+export interface SpeculationDependencies {
+  readonly tables: Pick<Tables, 'members' | 'activeRuns' | 'runTimes' | 'profiles'>;
+  readonly scheduler: Pick<SchedulingLoop, 'race'>;
+  readonly vault: Pick<SecretService, 'open' | 'seal'>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+interface Straggler {
+  readonly run: Run;
+  readonly expectedMs: number;
+}
+
+export class Speculation {
+  readonly #deps: SpeculationDependencies;
+  #stop: Cancel | null = null;
+  #isBusy = false;
+
+  constructor(dependencies: SpeculationDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => void this.#look());
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#stop = null;
+  }
+
+  async #look(): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    try {
+      const found = this.#find();
+      if (found.length > 0) await Promise.all(found.slice(0, AT_ONCE).map((each) => this.#race(each)));
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /** Those that are the latest first. */
+  #find(): readonly Straggler[] {
+    const { tables, clock } = this.#deps;
+    const nowMs = clock.nowMs();
+    const late = tables.activeRuns().flatMap((run) => {
+      const { spec, assignment } = run;
+      if (spec.race !== true || run.rival !== undefined || !isPlaced(run) || assignment === null) return [];
+      const tookMs = nowMs - assignment.atMs;
+      // Its node may have died of it: one is enough at a time.
+      if (tookMs < LEAST_MS || run.deaths !== undefined) return [];
+      const seconds = usualSeconds(
+        spec,
+        tables.runTimes(spec.taskId, { withGuessed: true }),
+        tables.profiles(spec.taskId),
+      );
+      if (seconds === null || tookMs < MUCH_LONGER * seconds * 1000) return [];
+      return [{ run, expectedMs: Math.round(seconds * 1000), excess: tookMs / seconds }];
+    });
+    return late.sort((left, right) => right.excess - left.excess);
+  }
+
+  async #race({ run, expectedMs }: Straggler): Promise<void> {
+    const { vault, scheduler, clock, random, logger } = this.#deps;
+    const { race: _race, retry: _retry, ...spec } = run.spec;
+    const id = random.id();
+    // They are sealed for the one run that they are of.
+    const opened = vault.open(`run ${spec.id}`, spec.secrets);
+    const sealed = opened.ok ? await vault.seal(`run ${id}`, opened.value) : opened;
+    if (!sealed.ok || this.#stop === null) return;
+    const isMade = await scheduler.race(run, {
+      ...spec,
+      id,
+      secrets: sealed.value,
+      idempotencyKey: null,
+      createdAtMs: clock.nowMs(),
+      rivalOf: { runId: spec.id, expectedMs },
+    });
+    if (isMade) logger.info({ run: spec.id, rival: id, expectedMs }, 'run raced');
+  }
+}

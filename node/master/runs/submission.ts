@@ -1,0 +1,85 @@
+/** How a function is started and how large its input is, when the request doesn't say. Pure. */
+import { extname } from 'node:path';
+import { shebangOf } from '../../runtimes/shebang.ts';
+
+/** By file extension, in lower case. */
+const INTERPRETERS: Readonly<Record<string, string>> = {
+  '.py': 'python3',
+  '.js': 'node',
+  '.mjs': 'node',
+  '.cjs': 'node',
+  '.sh': 'sh',
+  '.bash': 'bash',
+  '.rb': 'ruby',
+  '.pl': 'perl',
+  '.lua': 'lua',
+  '.php': 'php',
+  '.r': 'Rscript',
+};
+
+/** Nodes tell which of these they lack. */
+export const USUAL_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
+
+/** The function name that an upload gets when it gives none: the file name without its extension. */
+export function functionNameOf(fileName: string): string {
+  const extension = /\.tar\.gz$/i.exec(fileName)?.[0] ?? extname(fileName);
+  return extension === fileName || extension === '' ? fileName : fileName.slice(0, -extension.length);
+}
+
+function interpreterOf(fileName: string): string | null {
+  return INTERPRETERS[extname(fileName).toLowerCase()] ?? null;
+}
+
+/** As the kernel knows a compiled program. */
+const ELF = [0x7f, 0x45, 0x4c, 0x46];
+/** What a command can say of a path without quotes. */
+const PLAIN_PATH = /^[\w.+/-]+$/;
+
+/**
+ * By itself when it is a compiled program, else by its `#!` line, else by its extension. Null: nothing says.
+ * @param path of the file that is started, in its working directory
+ * @param head the first bytes of it
+ */
+export function commandFor(path: string, head: Uint8Array): string | null {
+  const isProgram = ELF.every((byte, at) => head[at] === byte);
+  if (isProgram) return PLAIN_PATH.test(path) ? `./${path}` : null;
+  return shebangOf(head) ?? (extname(path).toLowerCase() === '.jar' ? 'java -jar' : interpreterOf(path));
+}
+
+const SHELLS: ReadonlySet<string> = new Set(['sh', 'bash', 'dash', 'ksh', 'zsh']);
+
+/** With `-c` a shell is told what to do, and the file is data. */
+const TOLD = /\s-\w*c(\s|$)/;
+
+/** Why a script can't be read by what starts it, though it looks well in an editor; null: nothing is wrong with it. */
+export function flawOf(fileName: string, head: Uint8Array, command: string | null): string | null {
+  const text = Buffer.from(head).toString('latin1');
+  const save = `save ${fileName} as UTF-8 without a byte order mark, with line ends of Unix (LF)`;
+  const isScript = interpreterOf(fileName) !== null || /^..\0?#\0?!/s.test(text);
+  if (/^(\xff\xfe|\xfe\xff)/.test(text) && isScript)
+    return `the file is text in UTF-16, which no interpreter reads: ${save}`;
+  const program = command?.split(' ', 1)[0]?.split('/').at(-1) ?? '';
+  const isRead = SHELLS.has(program) && !TOLD.test(command ?? '') && !text.includes('\0');
+  if (text.startsWith('\xef\xbb\xbf#!') && (command === null || isRead))
+    return `a byte order mark comes before its #! line, so that it is none: ${save}`;
+  if (isRead && text.startsWith('\xef\xbb\xbf'))
+    return `${program} would read the byte order mark as part of the first command: ${save}`;
+  if (isRead && /^[^\n]*\r\n/.test(text))
+    return `its lines end as on Windows (CR LF), and ${program} takes the CR for a part of each command: ${save}`;
+  return null;
+}
+
+/**
+ * `input_size` of the parameters, which are JSON, else their length in bytes; 0 without parameters. Null when there is an
+ * `input_size` that is no size: guessing another one would run something that nobody asked for.
+ */
+export function inputSizeOf(json: string | null): number | null {
+  if (json === null) return 0;
+  const parameters: unknown = JSON.parse(json);
+  if (typeof parameters !== 'object' || parameters === null || !('input_size' in parameters)) {
+    return Buffer.byteLength(json);
+  }
+  const given = parameters.input_size;
+  const size = typeof given === 'string' && /^\d{1,16}$/.test(given) ? Number(given) : given;
+  return typeof size === 'number' && Number.isSafeInteger(size) && size >= 0 ? size : null;
+}

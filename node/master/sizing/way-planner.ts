@@ -1,0 +1,262 @@
+/**
+ * How many ways a run wants: from what is known of its task, by way of the model, to a choice that can be explained.
+ */
+
+import {
+  chooseWays,
+  DEFAULT_MAX_SLOWDOWN,
+  generosity,
+  type WayChoice,
+} from '../../../predictor/choose-ways.ts';
+import { type Drift, describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
+import { gainsFromCache } from '../../../predictor/sensitivity.ts';
+import type { Known } from '../../../predictor/sharing/together.ts';
+import { waitingShare } from '../../../predictor/sharing/waiting-share.ts';
+import {
+  type CacheGeometry,
+  type Prediction,
+  type Predictor,
+  type PredictorInfo,
+  seesCache,
+} from '../../../predictor/types.ts';
+import type { Mode, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
+import type { Profile, Task } from '../../../protocols/schema/task.ts';
+import type { DriftView } from '../../../protocols/schema/views.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
+import { TtlCache } from '../../lib/ttl-cache.ts';
+import { LEAST_GAIN } from '../../llc/allocation/spare.ts';
+import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+
+export interface WayQuestion {
+  /** Null: as the task is usually started. */
+  readonly command: string | null;
+  readonly inputSize: number;
+  /** A guessed size selects no curve, so it gets no prediction. */
+  readonly isGuessed?: true;
+  /** How much slower than with the full cache it may be; null: the default. */
+  readonly maxSlowdown: number | null;
+}
+
+export interface WayPlan {
+  readonly mode: Mode;
+  readonly ways: number;
+  /** Null in mode `INOP`. */
+  readonly choice: WayChoice | null;
+  /** One sentence for people. */
+  readonly why: string;
+  readonly maxSlowdown: number;
+  readonly generosity: number;
+  /** Of the cache that `ways` are of. */
+  readonly geometry: CacheGeometry;
+  readonly evidence: Evidence;
+  readonly prediction: Prediction;
+  readonly model: PredictorInfo;
+  /** False: it gains nothing from cache of its own, and may share the pool with others like it. */
+  readonly sensitive: boolean;
+  /** Whether it leaves its ways to others when there are too few for all: no slowdown was promised to it. */
+  readonly yields: boolean;
+}
+
+export interface WayPlannerDependencies {
+  /** This node, the master. */
+  readonly self: NodeId;
+  readonly tables: Tables;
+  readonly scheduler: Pick<SchedulingLoop, 'domains'>;
+  readonly predictor: Predictor;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A busy function asks hundreds of times a second, and each of its runs adds one time to what is known of it. */
+const FRESH_MS = 500;
+/** Before so many times are known each of them may change the answer. */
+const FEW_TIMES = 16;
+
+/** What is known of a task, and what the model makes of that for an input size. */
+interface Forecast {
+  readonly evidence: Evidence;
+  readonly prediction: Prediction;
+  /** By instruments that see the cache alone: only they show that a function gains nothing from it. Null: there are none. */
+  readonly seen: Prediction | null;
+  /** By `seen`; one for all who ask, so that what is made of it can be kept. */
+  readonly known: Required<Known> | null;
+}
+
+/** Nodes look for spare ways once a second: a run that is over by then is given more from the start. */
+const LONG_SECONDS = 2;
+
+const NEVER_BENCHMARKED =
+  'the task was never benchmarked, and its runs do not tell yet what cache it needs: an equal share of the ways';
+
+export class WayPlanner {
+  readonly #deps: WayPlannerDependencies;
+  /** Task to the time since when it behaves otherwise: each change is logged once. */
+  readonly #noticed = new Map<string, number>();
+  readonly #forecasts: TtlCache<Forecast>;
+  readonly #outlook: ClusterCapacity;
+
+  constructor(dependencies: WayPlannerDependencies) {
+    this.#deps = dependencies;
+    this.#forecasts = new TtlCache({ freshMs: FRESH_MS }, dependencies.clock);
+    const { scheduler } = dependencies;
+    this.#outlook = new ClusterCapacity({ ...dependencies, domains: () => scheduler.domains() });
+  }
+
+  plan(task: Task, question: WayQuestion): WayPlan {
+    if (question.isGuessed) return this.#planGuessed(task, question);
+    const { tables, predictor } = this.#deps;
+    const profiles = tables.profiles(task.id);
+    const { typical: domain, freeWays } = this.#outlook.view();
+    // Right after an election nobody may have been heard yet: then the machine of the benchmark stands for all.
+    const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
+    const { evidence, prediction, seen } = this.#forecast(task, question, geometry, profiles);
+    const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
+    const price = generosity(freeWays);
+    const equalShare = this.#equalShare(geometry);
+    const options = {
+      maxSlowdown,
+      ...(!this.#getsSpareWays(prediction, seen) && { price }),
+      // Of a function that was only timed nobody knows that cache helps it: it must not keep others waiting for theirs.
+      ...(seen === null && { most: equalShare }),
+    };
+    const choice = prediction.mode === 'INOP' ? null : chooseWays(prediction, options);
+    const sensitive =
+      choice === null || choice.ways > 1 || seen === null || gainsFromCache(seen, { maxSlowdown });
+    return {
+      mode: modeOf(prediction, profiles.length > 0),
+      ways: choice?.ways ?? equalShare,
+      choice,
+      why: choice?.why ?? NEVER_BENCHMARKED,
+      maxSlowdown,
+      generosity: price,
+      geometry: { ways: geometry.ways, wayBytes: geometry.wayBytes },
+      evidence,
+      prediction,
+      model: predictor.info(),
+      sensitive,
+      yields: question.maxSlowdown === null && sensitive && choice !== null && seen !== null,
+    };
+  }
+
+  /** An equal share. A run that limits its slowdown gets at least what the largest benchmarked size needs. */
+  #planGuessed(task: Task, { command, maxSlowdown }: WayQuestion): WayPlan {
+    const sizes = this.#deps.tables.profiles(task.id).map(({ inputSize }) => inputSize);
+    const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
+    const needed = maxSlowdown === null ? 0 : (largest.choice?.needed ?? 0);
+    return {
+      ...largest,
+      mode: largest.mode === 'INOP' ? 'INOP' : 'ASSISTED',
+      ways: Math.max(this.#equalShare(largest.geometry), Math.min(needed, largest.ways)),
+      choice: null,
+      why: 'the input size was guessed, so its cache need is unknown',
+      sensitive: true,
+      yields: false,
+    };
+  }
+
+  #equalShare({ ways }: CacheGeometry): number {
+    return Math.max(1, Math.floor(ways / Math.max(1, this.#outlook.view().typical?.cpus ?? 1)));
+  }
+
+  /** Whether its node will lend it the free ways that help it, which it would keep from others if they were its own. */
+  #getsSpareWays({ fullCacheSeconds }: Prediction, seen: Prediction | null): boolean {
+    const isLong = (fullCacheSeconds ?? 0) >= LONG_SECONDS;
+    return isLong && seen !== null;
+  }
+
+  /** Expected of a run with 1, 2, … ways of `cache`; null where more than `ways` would not help, as far as is known. */
+  slowdowns(spec: RunSpec, ways: number, cache: CacheGeometry): readonly number[] | null {
+    if (spec.choice === null || !spec.sensitive) return null;
+    const slowdown = this.expected(spec, cache)?.believed.slowdown;
+    if (slowdown === undefined || spec.yields === true) return slowdown ?? null;
+    const own = slowdown[ways - 1] ?? 1;
+    return slowdown.slice(ways).some((more) => more < own - LEAST_GAIN) ? slowdown : null;
+  }
+
+  /** Null: nothing that sees the cache was ever measured of its task. */
+  expected(
+    spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
+    cache: CacheGeometry,
+  ): Required<Known> | null {
+    const { tables } = this.#deps;
+    const task = tables.task(spec.taskId);
+    if (task === undefined || spec.sizeGuess !== undefined) return null;
+    return this.#forecast(task, spec, cache, tables.profiles(task.id)).known;
+  }
+
+  /** Anew when the task was benchmarked, or the model is another. */
+  #forecast(
+    task: Task,
+    { command, inputSize }: Pick<WayQuestion, 'command' | 'inputSize'>,
+    { ways, wayBytes }: CacheGeometry,
+    profiles: readonly Profile[],
+  ): Forecast {
+    const { tables, predictor, clock } = this.#deps;
+    const measured = profiles.map(({ measuredAtMs }) => measuredAtMs);
+    const times = tables.runTimes(task.id).reduce((sum, series) => sum + series.times.length, 0);
+    const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
+    const question = [task.id, command, inputSize, ways, wayBytes, known];
+    return this.#forecasts.of(JSON.stringify(question), () => {
+      const evidence = evidenceOf(profiles, runTimesOf(tables, task, command), clock.nowMs());
+      this.#notice(task, evidence);
+      const predict = (curves: Evidence['curves']) =>
+        predictor.predict(curves, inputSize, { ways, wayBytes });
+      const prediction = predict(evidence.curves);
+      const seeing = evidence.curves.filter(seesCache);
+      if (seeing.length === 0) return { evidence, prediction, seen: null, known: null };
+      const seen = seeing.length === evidence.curves.length ? prediction : predict(seeing);
+      const waiting = waitingShare(seeing, inputSize, { ways, wayBytes });
+      return { evidence, prediction, seen, known: { believed: seen, waiting } };
+    });
+  }
+
+  #notice(task: Task, { drift }: Evidence): void {
+    if (drift === null || this.#noticed.get(task.id) === drift.sinceMs) return;
+    this.#noticed.set(task.id, drift.sinceMs);
+    this.#deps.logger.warn(
+      { taskId: task.id, function: task.name, drift: describeDrift(drift) },
+      'task drifted',
+    );
+  }
+}
+
+/** As it is recorded with the run. */
+export function recordedChoice({ choice, maxSlowdown, model }: WayPlan): RunChoice | null {
+  if (choice === null) return null;
+  const { needed, ways, expected, atMost } = choice;
+  return {
+    needed,
+    ways,
+    expectedSlowdown: expected,
+    atMost,
+    maxSlowdown,
+    model: model.name,
+    modelVersion: model.version,
+  };
+}
+
+/** Only a benchmark makes a task `BENCHMARKED`. */
+function modeOf(prediction: Prediction, wasBenchmarked: boolean): Mode {
+  return prediction.mode === 'BENCHMARKED' && !wasBenchmarked ? 'ASSISTED' : prediction.mode;
+}
+
+/** Runs with another command are runs of another program. */
+function runTimesOf(tables: Tables, task: Task, command: string | null): ReturnType<Tables['runTimes']> {
+  const all = tables.runTimes(task.id);
+  const wanted = command ?? task.command ?? all.at(-1)?.command;
+  return all.filter((each) => each.command === wanted);
+}
+
+export function viewDrift(drift: Drift | null): DriftView | null {
+  if (drift === null) return null;
+  const { sinceMs, inputSize, ways, beforeSeconds, afterSeconds } = drift;
+  return { sinceMs, inputSize, ways, beforeSeconds, afterSeconds, message: describeDrift(drift) };
+}
+
+/** What is known of the task as it is usually started. */
+export function taskEvidence(tables: Tables, task: Task, nowMs: number): Evidence {
+  return evidenceOf(tables.profiles(task.id), runTimesOf(tables, task, null), nowMs);
+}

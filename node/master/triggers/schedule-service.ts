@@ -1,0 +1,159 @@
+/** Makes, shows, pauses and deletes schedules. `CronRunner` has their runs made. */
+
+import { supports } from '../../../protocols/schema/features.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { RunState } from '../../../protocols/schema/run.ts';
+import {
+  MAX_SCHEDULED_PARAMETERS_BYTES,
+  type Schedule,
+  type ScheduleState,
+} from '../../../protocols/schema/schedule.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { readTimetable } from '../../lib/cron.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Tables } from '../../state/tables.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { prepareCall } from '../functions/function-call.ts';
+import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from '../names.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import type { ScheduleRequest } from '../requests.ts';
+import { inputSizeOf } from '../runs/submission.ts';
+import type { CronRunner } from './cron-runner.ts';
+import { nextDue } from './due-times.ts';
+
+/** All are looked at each second, and every node keeps them. */
+const MAX_SCHEDULES = 1_000;
+
+export interface ScheduleView extends ScheduleState {
+  /** Null while it is paused, or when no time is left. */
+  readonly nextAtMs: number | null;
+  /** Null: it has had none, or that is forgotten. */
+  readonly lastRunState: RunState | null;
+  /** Why the run that is due isn't made yet; null also where this node isn't master. */
+  readonly trouble: string | null;
+}
+
+export interface ScheduleServiceDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly timekeeper: Pick<CronRunner, 'troubleOf'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export class ScheduleService {
+  readonly #deps: ScheduleServiceDependencies;
+
+  constructor(dependencies: ScheduleServiceDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /**
+   * The same again is answered with the one that there is.
+   * @param by who asks for it: a name for people
+   */
+  async create(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
+    const { tables, random, clock, propose } = this.#deps;
+    const name = { tenant: tenantOf(request), name: request.name };
+    const same = resolveSchedule(tables, name);
+    if (same.ok) return this.#sameOrConflict(same.value, request);
+    const refusal = faultOf(request, clock.nowMs()) ?? this.#obstacle(request);
+    if (refusal) return refusal;
+    const schedule: Schedule = {
+      ...request,
+      id: random.id(),
+      createdAtMs: clock.nowMs(),
+      createdBy: by,
+      ...(supports(tables.featureLevel, 'tenantNames') && { tenantScoped: true }),
+    };
+    const outcome = await propose({ type: 'schedule-put', schedule });
+    if (!outcome.ok) return unavailable(outcome.error);
+    const made = resolveSchedule(tables, name);
+    if (made.ok) return this.#sameOrConflict(made.value, request);
+    if (outcome.value.ok) return made;
+    // Below `tenantNames` the table rejects a name that any tenant uses.
+    const gate = requireFeature('tenantNames', this.#deps);
+    const remedy = gate.ok ? 'try again' : gate.error.message;
+    return fail({ code: 'CONFLICT', message: `the schedule name ${request.name} is taken: ${remedy}` });
+  }
+
+  async pause(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>> {
+    const { tables, clock, propose } = this.#deps;
+    const found = resolveSchedule(tables, name);
+    if (!found.ok) return found;
+    const { id } = found.value.schedule;
+    const outcome = await propose({ type: 'schedule-pause', id, paused, atMs: clock.nowMs() });
+    if (!outcome.ok) return unavailable(outcome.error);
+    const state = tables.schedules.get(id);
+    return state ? succeed(this.#view(state)) : unknownName('schedule', name);
+  }
+
+  /** Runs that it made go on. */
+  async delete(name: QualifiedName): Promise<Answer<ScheduleView>> {
+    const found = resolveSchedule(this.#deps.tables, name);
+    if (!found.ok) return found;
+    const outcome = await this.#deps.propose({ type: 'schedule-delete', id: found.value.schedule.id });
+    return outcome.ok ? succeed(this.#view(found.value)) : unavailable(outcome.error);
+  }
+
+  #view(state: ScheduleState): ScheduleView {
+    return viewSchedule(state, this.#deps.tables, this.#deps.timekeeper);
+  }
+
+  #sameOrConflict(state: ScheduleState, wanted: ScheduleRequest): Answer<ScheduleView> {
+    const { schedule } = state;
+    const isSame = Object.entries({ timeLimitMs: undefined, ...wanted }).every(
+      ([key, value]) => schedule[key as keyof ScheduleRequest] === value,
+    );
+    if (isSame) return succeed(this.#view(state));
+    const message = `there is another schedule ${schedule.name}: delete it first, or choose another name`;
+    return fail({ code: 'CONFLICT', message });
+  }
+
+  /** What keeps a schedule from being made that isn't wrong with the request itself. */
+  #obstacle(request: ScheduleRequest): Answer<never> | null {
+    const { tables } = this.#deps;
+    const found = resolveFunction(tables, { tenant: tenantOf(request), name: request.functionName });
+    if (!found.ok) return found;
+    const call = prepareCall(tables, found.value, request);
+    if (!call.ok) return call;
+    const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
+    if (supported?.ok === false) return supported;
+    if (tables.schedules.all().length >= MAX_SCHEDULES) {
+      const message = `there are ${MAX_SCHEDULES} schedules, which is the most; delete one first`;
+      return fail({ code: 'CONFLICT', message });
+    }
+    return null;
+  }
+}
+
+function faultOf({ cron, timezone, parameters }: ScheduleRequest, nowMs: number): Answer<never> | null {
+  const timetable = readTimetable({ cron, timezone });
+  if (!timetable.ok) return fail({ code: 'BAD_REQUEST', message: timetable.error });
+  if (timetable.value.after(nowMs) === null) {
+    const message = `${JSON.stringify(cron)} never comes: there is no such day`;
+    return fail({ code: 'UNPROCESSABLE', message });
+  }
+  if (parameters !== null && Buffer.byteLength(parameters) > MAX_SCHEDULED_PARAMETERS_BYTES) {
+    const message = `parameters of a schedule are at most ${MAX_SCHEDULED_PARAMETERS_BYTES / 1024} KiB as JSON; put larger input into the task's file`;
+    return fail({ code: 'TOO_LARGE', message });
+  }
+  if (inputSizeOf(parameters) !== null) return null;
+  const message = `parameters.input_size must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`;
+  return fail({ code: 'BAD_REQUEST', message });
+}
+
+export function viewSchedule(
+  state: ScheduleState,
+  tables: Pick<Tables, 'run'>,
+  timekeeper: Pick<CronRunner, 'troubleOf'> | null,
+): ScheduleView {
+  return {
+    ...state,
+    nextAtMs: state.paused ? null : nextDue(state),
+    lastRunState: (state.lastRun && tables.run(state.lastRun.runId)?.state) ?? null,
+    trouble: timekeeper?.troubleOf(state.schedule.id) ?? null,
+  };
+}

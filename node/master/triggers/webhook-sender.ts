@@ -1,0 +1,188 @@
+/**
+ * Tells webhooks of runs that are over, as Standard Webhooks has it (https://www.standardwebhooks.com): at least once,
+ * for what was told and not committed the next master tells again. What isn't taken is tried for a day, less and less
+ * often; each run by itself, so that one that is never taken keeps no other back.
+ */
+
+import { createHmac } from 'node:crypto';
+import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { TraceParent } from '../../../protocols/schema/trace.ts';
+import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import { type BackOffRange, backOff, spread } from '../../lib/back-off.ts';
+import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
+import type { Tables } from '../../state/tables.ts';
+import { type Tracing, traced } from '../../tracing/tracing.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import type { Propose } from '../propose.ts';
+import { type PostFailure, WebhookThrottle } from './webhook-throttle.ts';
+
+const PERIOD_MS = 1_000;
+/** Requests to one webhook at a time. */
+const AT_ONCE = 8;
+const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
+const GIVE_UP_MS = 86_400_000;
+/** Stored as the reason of each dropped event, which keeps the webhook disabled under later masters. Do not reword. */
+const GONE = 'disabled because it answered 410 Gone; delete the webhook and add it again';
+
+/** Posts JSON. Never rejects. */
+export type Post = (
+  url: string,
+  headers: Readonly<Record<string, string>>,
+  body: string,
+) => Promise<Outcome<void, PostFailure>>;
+
+export interface WebhookSenderDependencies {
+  readonly tables: Pick<Tables, 'webhooks'>;
+  readonly history: Pick<RunHistory, 'run'>;
+  readonly vault: Pick<SecretService, 'open'>;
+  readonly post: Post;
+  /** What is told of a run that is over, as JSON. */
+  readonly eventOf: (run: Run) => string;
+  readonly propose: Propose;
+  /** Absent: nobody collects traces. */
+  readonly tracing?: Tracing;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+interface Tried {
+  readonly failures: number;
+  /** Clock.monotonicMs() */
+  readonly againAtMs: number;
+}
+
+export class WebhookSender {
+  readonly #deps: WebhookSenderDependencies;
+  /** By webhook and run. */
+  readonly #tried = new Map<string, Tried>();
+  /** By webhook: why the latest event wasn't taken. */
+  readonly #troubles = new Map<string, string>();
+  readonly #busy = new Set<string>();
+  /** Webhooks that answered 410, including those for which that is not committed yet. */
+  readonly #gone = new Set<string>();
+  readonly #throttle: WebhookThrottle;
+  #stop: Cancel | null = null;
+
+  constructor(dependencies: WebhookSenderDependencies) {
+    this.#deps = dependencies;
+    this.#throttle = new WebhookThrottle(dependencies.clock);
+  }
+
+  start(): void {
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#stop = null;
+  }
+
+  /** Null: it took the latest event, or there was none. */
+  troubleOf(webhookId: string): string | null {
+    return this.#isGone(webhookId) ? GONE : (this.#troubles.get(webhookId) ?? null);
+  }
+
+  #isGone(id: string): boolean {
+    return this.#gone.has(id) || this.#deps.tables.webhooks.get(id)?.lastGivenUp?.reason === GONE;
+  }
+
+  #look(): void {
+    const { webhooks } = this.#deps.tables;
+    if (webhooks.isEmpty) return;
+    for (const { webhook, pending } of webhooks.all())
+      if (pending.length > 0 && !this.#busy.has(webhook.id) && !this.#throttle.isPaused(webhook.id))
+        void this.#serve(webhook, pending);
+  }
+
+  async #serve(webhook: Webhook, pending: readonly PendingEvent[]): Promise<void> {
+    this.#busy.add(webhook.id);
+    const nowMs = this.#deps.clock.monotonicMs();
+    const due = pending
+      .filter(({ runId }) => (this.#tried.get(`${webhook.id} ${runId}`)?.againAtMs ?? nowMs) <= nowMs)
+      .values();
+    const takeTurns = async (): Promise<void> => {
+      for (const event of due) {
+        if (this.#stop === null || this.#throttle.isPaused(webhook.id)) return;
+        await this.#tell(webhook.id, event);
+      }
+    };
+    try {
+      await Promise.all(Array.from({ length: AT_ONCE }, takeTurns));
+    } catch (error) {
+      this.#deps.logger.error(
+        { err: error, webhook: webhook.name, tenant: webhook.tenant },
+        'webhook could not be served',
+      );
+    } finally {
+      this.#busy.delete(webhook.id);
+    }
+  }
+
+  async #tell(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
+    const { tables, clock, random, logger } = this.#deps;
+    const run = await this.#deps.history.run(runId);
+    // A backlog takes long to send. Meanwhile the webhook may be deleted, or its secret sealed under a new key.
+    const webhook = tables.webhooks.get(id)?.webhook;
+    if (!webhook || !tables.webhooks.isPending(id, runId)) return;
+    if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
+    if (!run) return this.#settle(webhook, runId, 'the run was forgotten before it could be told of');
+    const sent = await this.#send(webhook, run);
+    if (sent.ok) {
+      this.#troubles.delete(webhook.id);
+      return this.#settle(webhook, runId, null);
+    }
+    if (sent.error.status === 410) this.#gone.add(id);
+    if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
+    this.#throttle.record(id, sent.error);
+    this.#troubles.set(webhook.id, sent.error.message);
+    if (clock.nowMs() - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
+    const key = `${webhook.id} ${runId}`;
+    const failures = (this.#tried.get(key)?.failures ?? 0) + 1;
+    const againAtMs = clock.monotonicMs() + spread(backOff(RETRY, failures - 1), random);
+    this.#tried.set(key, { failures, againAtMs });
+    logger.debug(
+      { webhook: webhook.name, tenant: webhook.tenant, run: runId, reason: sent.error.message },
+      'webhook did not take an event',
+    );
+  }
+
+  async #send(webhook: Webhook, run: Run): Promise<Outcome<void, PostFailure>> {
+    const { vault, clock, post, eventOf } = this.#deps;
+    const opened = vault.open(`webhook ${webhook.id}`, webhook.secrets);
+    if (!opened.ok) return fail(opened.error);
+    const [secret] = opened.value;
+    if (!secret) return fail({ message: 'it has no secret to sign by: make it anew' });
+    const body = eventOf(run);
+    const timestamp = String(Math.floor(clock.nowMs() / 1000));
+    const signature = createHmac('sha256', secret.value).update(`${run.spec.id}.${timestamp}.${body}`);
+    const headers = {
+      'content-type': 'application/json',
+      'webhook-id': run.spec.id,
+      'webhook-timestamp': timestamp,
+      'webhook-signature': `v1,${signature.digest('base64')}`,
+    };
+    const { spec } = run;
+    const step = {
+      cause: this.#deps.tracing?.ofRun(spec),
+      name: 'webhook',
+      side: 'client',
+      attributes: { 'fsched.webhook': webhook.name },
+    } as const;
+    const send = (at: TraceParent | null) => {
+      const traceparent = at ?? spec.traceparent;
+      return post(webhook.url, { ...headers, ...(traceparent && { traceparent }) }, body);
+    };
+    return traced(this.#deps, step, send, (sent) => (sent.ok ? null : sent.error.message));
+  }
+
+  async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
+    const { propose, clock, logger } = this.#deps;
+    this.#tried.delete(`${id} ${runId}`);
+    if (failure !== null && this.#deps.tables.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
+      logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook was not told');
+    await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
+  }
+}

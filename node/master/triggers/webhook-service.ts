@@ -1,0 +1,105 @@
+/** Makes, shows and deletes webhooks. `WebhookSender` tells them of runs. */
+
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { WebhookState } from '../../../protocols/schema/webhook.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { Tables } from '../../state/tables.ts';
+import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
+import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { type QualifiedName, resolveFunction, resolveWebhook } from '../names.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import type { WebhookRequest } from '../requests.ts';
+import type { WebhookSender } from './webhook-sender.ts';
+
+/** Each is looked at whenever a run ends. */
+const MAX_WEBHOOKS = 100;
+
+export interface WebhookView extends WebhookState {
+  /** Why it didn't take the latest event; null also where this node isn't master. */
+  readonly trouble: string | null;
+}
+
+export interface WebhookServiceDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly courier: Pick<WebhookSender, 'troubleOf'>;
+  readonly vault: Pick<SecretService, 'seal'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export class WebhookService {
+  readonly #deps: WebhookServiceDependencies;
+
+  constructor(dependencies: WebhookServiceDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** @param by who asks for it: a name for people */
+  async create({ secret, ...wanted }: WebhookRequest, by: string): Promise<Answer<WebhookView>> {
+    const { random, vault, clock, propose } = this.#deps;
+    // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.
+    const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
+    const obstacle = this.#obstacle(request);
+    if (obstacle !== null) return obstacle;
+    const id = random.id();
+    const secrets = await vault.seal(`webhook ${id}`, [{ name: 'SIGNING', value: secret }]);
+    if (!secrets.ok) return secrets;
+    const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy: by };
+    const outcome = await propose({ type: 'webhook-put', webhook });
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (outcome.value.ok) return succeed({ ...NEWS, webhook });
+    return outcome.value.code === 'STALE' ? fail(STALE_KEY) : taken(webhook.name);
+  }
+
+  async delete(name: QualifiedName): Promise<Answer<WebhookView>> {
+    const { tables, courier, propose } = this.#deps;
+    const found = resolveWebhook(tables, name);
+    if (!found.ok) return found;
+    const { id } = found.value.webhook;
+    const outcome = await propose({ type: 'webhook-delete', id });
+    return outcome.ok
+      ? succeed({ ...found.value, trouble: courier.troubleOf(id) })
+      : unavailable(outcome.error);
+  }
+
+  #obstacle(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {
+    const { tables } = this.#deps;
+    const { name, functionName } = request;
+    const tenant = tenantOf(request);
+    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (resolveWebhook(tables, { tenant, name }).ok) return taken(name);
+    if (functionName !== null) {
+      const task = resolveFunction(tables, { tenant, name: functionName });
+      if (!task.ok) return task;
+      if (task.value.name !== functionName) {
+        const message = `a webhook covers all versions of a function: give ${JSON.stringify(task.value.name)} instead of ${JSON.stringify(functionName)}`;
+        return fail({ code: 'BAD_REQUEST', message });
+      }
+    }
+    if (tables.webhooks.all().length >= MAX_WEBHOOKS) {
+      const message = `there are ${MAX_WEBHOOKS} webhooks, which is the most; delete one first`;
+      return fail({ code: 'CONFLICT', message });
+    }
+    if (request.tenant === undefined) return null;
+    // An older member would ignore the tenant and, as master, send it every tenant's runs.
+    const gate = requireFeature('tenantNames', this.#deps);
+    return gate.ok ? null : gate;
+  }
+}
+
+const NEWS = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };
+
+const taken = (name: string): Answer<never> =>
+  fail({ code: 'CONFLICT', message: `there is a webhook ${name}: delete it first, or choose another name` });
+
+/** Oldest first. */
+export const viewWebhooks = (
+  { webhooks }: Pick<Tables, 'webhooks'>,
+  courier: Pick<WebhookSender, 'troubleOf'> | null,
+): readonly WebhookView[] =>
+  webhooks.all().map((state) => ({ ...state, trouble: courier?.troubleOf(state.webhook.id) ?? null }));

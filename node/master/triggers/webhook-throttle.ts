@@ -1,0 +1,39 @@
+/** Pauses a webhook whose endpoint asks for fewer requests. Held in memory, so a new master tries once more. */
+import type { Clock } from '../../lib/ports.ts';
+
+export interface PostFailure {
+  /** A clause that says why the event was not accepted. */
+  readonly message: string;
+  /** Absent if there was no response. */
+  readonly status?: number;
+  readonly retryAfterMs?: number | null;
+}
+
+/** Standard Webhooks recommends throttling after these. */
+const OVERLOADED: ReadonlySet<unknown> = new Set([429, 502, 504]);
+const DEFAULT_PAUSE_MS = 5_000;
+const MAX_PAUSE_MS = 86_400_000;
+
+export class WebhookThrottle {
+  readonly #clock: Clock;
+  /** By webhook id, on the monotonic clock. */
+  readonly #resumeAtMs = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  isPaused(id: string): boolean {
+    const resumeAtMs = this.#resumeAtMs.get(id);
+    if (resumeAtMs !== undefined && this.#clock.monotonicMs() < resumeAtMs) return true;
+    this.#resumeAtMs.delete(id);
+    return false;
+  }
+
+  record(id: string, { status, retryAfterMs }: PostFailure): void {
+    const pauseMs = retryAfterMs ?? (OVERLOADED.has(status) ? DEFAULT_PAUSE_MS : null);
+    if (pauseMs === null) return;
+    const resumeAtMs = this.#clock.monotonicMs() + Math.min(pauseMs, MAX_PAUSE_MS);
+    this.#resumeAtMs.set(id, Math.max(resumeAtMs, this.#resumeAtMs.get(id) ?? 0));
+  }
+}

@@ -1,0 +1,69 @@
+/** Posts to addresses that callers of the API have named: only to the world outside, and to where the name leads now. */
+
+import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
+import { type IncomingHttpHeaders, request as requestHttp } from 'node:http';
+import { request as requestHttps } from 'node:https';
+import { isIP, type LookupFunction } from 'node:net';
+import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { PostFailure } from '../master/triggers/webhook-throttle.ts';
+import type { DialRules } from './dial-rules.ts';
+
+const forbidden = (host: string): string =>
+  `${host} is inside of a network: where that is meant, start the nodes with --allow-dial and its network`;
+
+/** Never rejects. */
+export const postBy =
+  ({ timeoutMs }: { readonly timeoutMs: number }, rules: Pick<DialRules, 'permitsOutside'>) =>
+  (
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    body: string,
+  ): Promise<Outcome<void, PostFailure>> => {
+    const { protocol, hostname } = new URL(url);
+    const address = hostname.replace(/^\[|\]$/g, '');
+    // Nobody looks up what is an address already.
+    if (isIP(address) !== 0 && !rules.permitsOutside(address))
+      return Promise.resolve(fail({ message: forbidden(address) }));
+    const send = protocol === 'https:' ? requestHttps : requestHttp;
+    const { promise, resolve } = Promise.withResolvers<Outcome<void, PostFailure>>();
+    const request = send(url, {
+      method: 'POST',
+      headers: { ...headers, 'content-length': Buffer.byteLength(body) },
+      lookup: lookupBy(rules),
+      // A connection that is kept could lead where the name doesn't any more.
+      agent: false,
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    request.on('error', ({ name, message }) =>
+      resolve(
+        fail({ message: name === 'AbortError' ? `it did not answer within ${timeoutMs} ms` : message }),
+      ),
+    );
+    request.on('response', ({ statusCode: status = 0, headers }) => {
+      const failure = { message: `it answered ${status}`, status, retryAfterMs: retryAfterMsOf(headers) };
+      resolve(status >= 200 && status < 300 ? succeed(undefined) : fail(failure));
+      // Whatever else it says, nobody reads it.
+      request.destroy();
+    });
+    request.end(body);
+    return promise;
+  };
+
+/** RFC 9110, section 10.2.3: seconds or a date. A date is compared with the endpoint's own clock. */
+function retryAfterMsOf({ 'retry-after': value = '', date = '' }: IncomingHttpHeaders): number | null {
+  if (/^\d+(\.\d+)?$/.test(value)) return Number(value) * 1000;
+  const delayMs = Date.parse(value) - (Date.parse(date) || Date.now());
+  return delayMs >= 0 ? delayMs : null;
+}
+
+/** As `dns.lookup`, without the addresses that are not permitted. */
+const lookupBy =
+  (rules: Pick<DialRules, 'permitsOutside'>): LookupFunction =>
+  (host, options: LookupOptions, callback) => {
+    lookup(host, { ...options, all: true }, (error, found: readonly LookupAddress[] = []) => {
+      const [first, ...others] = found.filter(({ address }) => rules.permitsOutside(address));
+      if (error !== null || first === undefined) callback(error ?? new Error(forbidden(host)), '');
+      else if (options.all) callback(null, [first, ...others]);
+      else callback(null, first.address, first.family);
+    });
+  };

@@ -1,0 +1,20 @@
+/** What came of a race, in the words of command line and dashboard. Pure. */
+import type { Run, RunDetail } from '../../client/index.ts';
+import { formatSeconds } from '../lib/format.ts';
+
+const RACES: Readonly<Partial<Record<Run['state'], string>>> = {
+  running: 'whichever succeeds first counts',
+  succeeded: 'it succeeded first',
+  cancelled: 'it was ended, for it was not needed',
+};
+
+/** The second attempt, why there was one, and which of the two gave the result. */
+export function describeRace(
+  race: NonNullable<RunDetail['race']>,
+  nameOf: (node: string) => string = String,
+): string {
+  const [took, usual] = [race.after_seconds, race.expected_seconds].map((seconds) => formatSeconds(seconds));
+  const where = race.beaten_node === null ? '' : ` on ${nameOf(race.beaten_node)}`;
+  const outcome = RACES[race.state] ?? `it came to nothing (fsched runs ${race.run_id})`;
+  return `it took ${took}${where}, and ${usual} are usual, so there was a second attempt on ${nameOf(race.node)}: ${outcome}`;
+}

@@ -1,0 +1,94 @@
+/**
+ * The offers of all nodes as they stand: what each tells of itself, less what the tables lend of it, what is about to be
+ * lent, and what programs have that are still dying. A node is looked at again when something of it has changed.
+ */
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { silenceMs } from '../../membership/pace.ts';
+import { type Holder, holderOf, LentWays } from '../../state/lent-ways.ts';
+import type { Tables } from '../../state/tables.ts';
+import { Offers } from './offer-index.ts';
+import { offersOf } from './offers.ts';
+
+/** After so long the ways of a cancelled run count as free, whatever its node says. */
+const ENDING_MS = 10_000;
+
+export interface OfferCacheDependencies {
+  readonly tables: Pick<Tables, 'lent' | 'member' | 'members' | 'isDrained'>;
+  readonly board: Pick<CapacityBoard, 'get' | 'fresh'>;
+  /** What is about to be lent. */
+  readonly pending: Pick<LentWays, 'on'>;
+  readonly clock: Clock;
+}
+
+export class OfferCache {
+  readonly #deps: OfferCacheDependencies;
+  /** Of all nodes that are heard, but for those of `#changed`. */
+  readonly #offers = new Offers();
+  readonly #changed = new Set<NodeId>();
+  /** Cancelled runs whose programs may still be dying: their ways are free once their node says so. */
+  readonly #ending = new Map<string, { readonly placement: Holder; readonly sinceMs: number }>();
+  readonly #lentToEnding = new LentWays();
+
+  constructor(dependencies: OfferCacheDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    for (const { node } of this.#deps.board.fresh(this.#silenceMs())) this.touch(node);
+  }
+
+  /** What the node has, or what is lent of it, is no longer as it was. */
+  touch(node: NodeId): void {
+    this.#changed.add(node);
+  }
+
+  current(): Offers {
+    const { tables, board, clock, pending } = this.#deps;
+    const silence = this.#silenceMs();
+    const lent = [tables.lent, pending, this.#lentToEnding];
+    for (const node of this.#changed) {
+      const heard = tables.member(node) && board.get(node);
+      const isFresh = heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silence;
+      const takesRuns = heard?.notice.takesRuns === true && !tables.isDrained(node);
+      this.#offers.put(node, isFresh ? offersOf([{ ...heard.notice, takesRuns }], lent) : []);
+    }
+    this.#changed.clear();
+    return this.#offers;
+  }
+
+  /** Nobody is told that a node has fallen silent. */
+  lookForSilent(): void {
+    const { board, clock } = this.#deps;
+    const sinceMs = clock.monotonicMs() - this.#silenceMs();
+    for (const node of this.#offers.nodes())
+      if ((board.get(node)?.heardAtMs ?? 0) < sinceMs) this.touch(node);
+  }
+
+  /** A node is placed on only while its notices are younger than this. */
+  #silenceMs(): number {
+    return silenceMs(this.#deps.tables.members().length);
+  }
+
+  cancelled({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): void {
+    if (assignment === null) return;
+    const placement = holderOf(spec, assignment);
+    this.#ending.set(spec.id, { placement, sinceMs: this.#deps.clock.monotonicMs() });
+    this.#lentToEnding.add(placement);
+    this.touch(assignment.node);
+  }
+
+  heard({ node, runs }: CapacityNotice): void {
+    this.touch(node);
+    const now = this.#deps.clock.monotonicMs();
+    for (const [runId, { placement, sinceMs }] of this.#ending) {
+      if (placement.node !== node || sinceMs >= now) continue;
+      if (now - sinceMs < ENDING_MS && runs.some((run) => run.runId === runId)) continue;
+      this.#ending.delete(runId);
+      this.#lentToEnding.remove(placement);
+    }
+  }
+}

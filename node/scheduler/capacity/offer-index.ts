@@ -1,0 +1,247 @@
+/**
+ * The offers of all nodes in order, so that the best one for a run is found without a look at each. Domains on which a
+ * run costs the same number of ways stand on one shelf, by what they have free. An offer that changes moves by itself.
+ */
+import type { NodeId } from '../../consensus/types.ts';
+import { isSharing, type Placement } from '../../state/lent-ways.ts';
+import { Level, type Slot } from './offer-level.ts';
+import {
+  type Demand,
+  type DomainOffer,
+  hasLabels,
+  isFit,
+  leastWays,
+  lendOf,
+  poolCost,
+  returnOf,
+  waysOn,
+} from './offers.ts';
+
+interface Shelf extends Pick<DomainOffer, 'ways' | 'minWays'> {
+  /** By free ways. */
+  readonly own: Level[];
+  /** By the free ways that are left after one more run that shares the pool. */
+  readonly sharing: Level[];
+}
+
+/** What a node has. Both lists are in its order. */
+interface Stock {
+  readonly offers: DomainOffer[];
+  readonly slots: { readonly own: Slot; readonly sharing: Slot }[];
+}
+
+type IsOpen = (offer: DomainOffer) => boolean;
+const ALL: IsOpen = () => true;
+const NO_OFFERS: readonly DomainOffer[] = [];
+
+export class Offers {
+  readonly #byNode = new Map<NodeId, Stock>();
+  readonly #shelves = new Map<number, Shelf>();
+  #size = 0;
+  #withRoom = 0;
+  #all: readonly DomainOffer[] | null = null;
+
+  constructor(offers: readonly DomainOffer[] = []) {
+    for (const [node, own] of Map.groupBy(offers, (offer) => offer.node)) this.put(node, own);
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** False: no run fits anywhere, whatever it asks for. */
+  get hasRoom(): boolean {
+    return this.#withRoom > 0;
+  }
+
+  /** The most ways that a run may ask for and fit: any number where a whole domain is free, since it is content with that. */
+  get mostWays(): number {
+    let most = 0;
+    for (const { own, ways } of this.#shelves.values()) {
+      if (ways > 0 && (own[ways]?.mostCpus ?? 0) > 0) return Number.POSITIVE_INFINITY;
+      for (let free = own.length - 1; free > most; free--) if ((own[free]?.mostCpus ?? 0) > 0) most = free;
+    }
+    return most;
+  }
+
+  get all(): readonly DomainOffer[] {
+    this.#all ??= [...this.#byNode.values()].flatMap(({ offers }) => offers);
+    return this.#all;
+  }
+
+  get nodeCount(): number {
+    return this.#byNode.size;
+  }
+
+  nodes(): IterableIterator<NodeId> {
+    return this.#byNode.keys();
+  }
+
+  on(node: NodeId): readonly DomainOffer[] {
+    return this.#byNode.get(node)?.offers ?? NO_OFFERS;
+  }
+
+  /** Instead of what that node had. */
+  put(node: NodeId, offers: readonly DomainOffer[]): void {
+    const stock = this.#byNode.get(node) ?? { offers: [], slots: [] };
+    for (let at = 0; at < offers.length; at++) this.#set(stock, at, offers[at] as DomainOffer);
+    while (stock.offers.length > offers.length) this.#drop(stock);
+    if (offers.length > 0) this.#byNode.set(node, stock);
+    else this.#byNode.delete(node);
+  }
+
+  /** The run has its place until it is returned, or the offers of that node are put anew. */
+  lend(demand: Demand, placement: Placement): void {
+    this.#change(placement, (offer) => lendOf(offer, demand, placement.ways));
+  }
+
+  /** The run that had its place there is over. */
+  return(demand: Demand, placement: Placement): void {
+    this.#change(placement, (offer) => returnOf(offer, demand, placement.ways));
+  }
+
+  /**
+   * Best fit: of the domains with room, the one that keeps the fewest ways free; then most free CPUs. Where none has all the ways that are wanted, one that has as many as are needed gives what it has.
+   * @param isOpen whether the run may go there
+   */
+  place(demand: Demand, isOpen: IsOpen = ALL): Placement | null {
+    const { ways } = demand;
+    const best = this.#find(demand, ways, isOpen);
+    if (best !== null) return { node: best.node, domain: best.domain, ways: waysOn(best, ways) };
+    const least = leastWays(demand);
+    const scarce = least < ways ? this.#find(demand, least, isOpen) : null;
+    return scarce && { node: scarce.node, domain: scarce.domain, ways: scarce.freeWays };
+  }
+
+  #find(demand: Demand, ways: number, isOpen: IsOpen): DomainOffer | null {
+    const fits: IsOpen = (offer) => isFit(offer, demand, ways) && isOpen(offer);
+    return demand.pinnedTo ? this.#pinned(demand, fits) : this.#best(demand, ways, fits);
+  }
+
+  /** Where the run would fit soonest: the domain that it may go to and that has the most ways free. */
+  nearest(demand: Demand, isOpen: IsOpen = ALL): DomainOffer | null {
+    const mayGo: IsOpen = (offer) => offer.takesRuns !== false && hasLabels(offer, demand) && isOpen(offer);
+    if (demand.pinnedTo) return this.#pinned(demand, mayGo);
+    let nearest: DomainOffer | null = null;
+    let missing = Number.POSITIVE_INFINITY;
+    for (const shelf of this.#shelves.values()) {
+      const cost = isSharing(demand) ? 1 : waysOn(shelf, demand.ways);
+      for (let free = shelf.own.length - 1; free >= 0 && cost - free < missing; free--) {
+        const found = shelf.own[free]?.firstOf(mayGo);
+        if (found === undefined) continue;
+        nearest = found;
+        missing = cost - free;
+      }
+    }
+    return nearest;
+  }
+
+  /** Of each shelf a domain each of up to `count` nodes where the run could start now: those with the most ways free. */
+  roomiest(demand: Demand, count: number, isOpen: IsOpen): DomainOffer[] {
+    const least = leastWays(demand);
+    const found = new Map<NodeId, DomainOffer>();
+    for (const shelf of this.#shelves.values()) {
+      const [levels, cost] = isSharing(demand) ? [shelf.sharing, 0] : [shelf.own, waysOn(shelf, least)];
+      const enough = found.size + count;
+      const isLast: IsOpen = (offer) =>
+        !found.has(offer.node) &&
+        isFit(offer, demand, least) &&
+        isOpen(offer) &&
+        found.set(offer.node, offer).size === enough;
+      for (let free = levels.length - 1; free >= cost && found.size < enough; free--)
+        levels[free]?.firstOf(isLast, 1);
+    }
+    return [...found.values()];
+  }
+
+  #pinned({ pinnedTo }: Demand, isOpen: IsOpen): DomainOffer | null {
+    if (pinnedTo === null) return null;
+    const offer = this.on(pinnedTo.node).find(({ domain }) => domain === pinnedTo.domain);
+    return offer !== undefined && isOpen(offer) ? offer : null;
+  }
+
+  #best(demand: Demand, ways: number, fits: IsOpen): DomainOffer | null {
+    let best: DomainOffer | null = null;
+    let least = Number.POSITIVE_INFINITY;
+    const sharing = isSharing(demand);
+    for (const shelf of this.#shelves.values()) {
+      const levels = sharing ? shelf.sharing : shelf.own;
+      const cost = sharing ? 0 : waysOn(shelf, ways);
+      for (let left = 0; left <= least && cost + left < levels.length; left++) {
+        const level = levels[cost + left];
+        if (level === undefined || level.mostCpus === 0) continue;
+        const found = level.firstOf(fits, 1);
+        if (found === undefined) continue;
+        if (best !== null && left === least && found.freeCpus <= best.freeCpus) continue;
+        best = found;
+        least = left;
+        break;
+      }
+    }
+    return best;
+  }
+
+  #change({ node, domain }: Placement, changed: (offer: DomainOffer) => DomainOffer): void {
+    const stock = this.#byNode.get(node);
+    const at = stock?.offers.findIndex((offer) => offer.domain === domain) ?? -1;
+    const offer = stock?.offers[at];
+    if (stock !== undefined && offer !== undefined) this.#set(stock, at, changed(offer));
+  }
+
+  #set({ offers, slots }: Stock, at: number, offer: DomainOffer): void {
+    const before = offers[at];
+    offers[at] = offer;
+    this.#all = null;
+    this.#withRoom += Number(hasRoom(offer)) - Number(before !== undefined && hasRoom(before));
+    if (before === undefined) {
+      this.#size += 1;
+      slots.push({ own: { offer, level: null, place: -1 }, sharing: { offer, level: null, place: -1 } });
+    }
+    const slot = slots[at];
+    const shelf = this.#shelfOf(offer);
+    const left = offer.freeWays - poolCost(offer.sharing, offer.minWays);
+    if (slot === undefined) return;
+    move(slot.own, offer, levelOf(shelf.own, offer.freeWays));
+    move(slot.sharing, offer, left < 0 ? null : levelOf(shelf.sharing, left));
+  }
+
+  /** The last one. */
+  #drop({ offers, slots }: Stock): void {
+    const offer = offers.pop();
+    const slot = slots.pop();
+    if (offer === undefined || slot === undefined) return;
+    this.#all = null;
+    this.#withRoom -= Number(hasRoom(offer));
+    this.#size -= 1;
+    move(slot.own, offer, null);
+    move(slot.sharing, offer, null);
+  }
+
+  #shelfOf({ ways, minWays = 1 }: DomainOffer): Shelf {
+    const key = ways * 256 + minWays;
+    const known = this.#shelves.get(key);
+    if (known !== undefined) return known;
+    const shelf = { ways, minWays, own: [], sharing: [] };
+    this.#shelves.set(key, shelf);
+    return shelf;
+  }
+}
+
+const hasRoom = ({ freeCpus, freeWays, sharing = 0 }: DomainOffer): boolean =>
+  freeCpus >= 1 && (freeWays > 0 || sharing > 0);
+
+function levelOf(levels: Level[], free: number): Level {
+  while (levels.length <= free) levels.push(new Level());
+  return levels[free] as Level;
+}
+
+/** To where it belongs with that offer. */
+function move(slot: Slot, offer: DomainOffer, level: Level | null): void {
+  if (slot.level === level && slot.offer.freeCpus === offer.freeCpus) {
+    slot.offer = offer;
+    return;
+  }
+  slot.level?.remove(slot);
+  slot.offer = offer;
+  level?.add(slot);
+}

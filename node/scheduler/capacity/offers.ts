@@ -1,0 +1,188 @@
+/**
+ * What LLC domains have for the next run. What is free is derived from the runs table and from what is being proposed,
+ * not from gossip: gossip says what a node *has*, the master knows what it lent.
+ *
+ * Both count alike, or one would be wrong by the other: a node's free ways are what it could lend less the ways of its
+ * runs, where those that gain nothing from cache count together as `sharedWays`, whether a pool holds them or nothing
+ * does. A run that waits in the pool for a class of service counts as the partition that it will get.
+ */
+
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
+import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
+import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
+
+/** What an LLC domain has for the next run. */
+export interface DomainOffer {
+  readonly node: NodeId;
+  readonly domain: number;
+  readonly ways: number;
+  readonly wayBytes: number;
+  readonly freeWays: number;
+  readonly cpus: number;
+  readonly freeCpus: number;
+  /** The fewest ways that a run can be lent. @default 1 */
+  readonly minWays?: number;
+  /** Runs that gain nothing from cache and share its pool. @default 0 */
+  readonly sharing?: number;
+  /** Runs that leave their ways to others when there are too few for all. @default 0 */
+  readonly yielding?: number;
+  /** Free ways, and those of runs that yield. @default freeWays */
+  readonly openWays?: number;
+  /** Whether a run is there, by the tables or by the node's own word. @default false */
+  readonly isBusy?: boolean;
+  /** False: its node is drained, stops or has no room on its disk. @default true */
+  readonly takesRuns?: boolean;
+  /** Of its node. @default none */
+  readonly labels?: CapacityNotice['labels'];
+}
+
+/** Of a domain among those of all nodes. */
+export const keyOf = ({ node, domain }: Pick<DomainOffer, 'node' | 'domain'>): string => `${node} ${domain}`;
+
+export type Demand = Pick<RunSpec, 'ways' | 'pinnedTo' | 'sensitive' | 'measure' | 'requires'> &
+  Partial<Pick<RunSpec, 'choice'>>;
+
+/** Pools have these limits on every node. */
+const LIMITS = DEFAULT_POOL_LIMITS;
+
+type Shares = CapacityNotice['runs'];
+const told = new WeakMap<Shares, LentWays>();
+
+/** Who has what by a node's own word: counted once, since it stands until the node's next one. */
+function toldOf(node: NodeId, runs: Shares): LentWays {
+  const known = told.get(runs);
+  if (known !== undefined) return known;
+  const counted = new LentWays(
+    runs.map(({ domain, ways, sensitive }) => ({ node, domain, ways, sensitive })),
+  );
+  told.set(runs, counted);
+  return counted;
+}
+
+/**
+ * The domains of `notices` less what is lent of them, by each of `lent`. What a node can lend at all is what it says that
+ * it has lent and still could: less than its ways, where some are kept for everything else on the machine.
+ */
+export function offersOf(
+  notices: readonly Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns' | 'labels'>[],
+  lent: readonly Pick<LentWays, 'on'>[],
+): DomainOffer[] {
+  return notices.flatMap(({ node, domains, runs, takesRuns, labels }) => {
+    const byItsWord = toldOf(node, runs).on(node);
+    const byOurs = lent.map((each) => each.on(node));
+    return domains.map(({ id, ways: all, freeWays, wayBytes, cpus, minWays }) => {
+      const there = byItsWord.get(id) ?? NOTHING_LENT;
+      const lentThere = lentWays(there, minWays);
+      const ways = Math.min(all, freeWays + lentThere);
+      const here = sumOf(byOurs, id);
+      const isClosed = !takesRuns || here.alone > 0;
+      const yielded = here.yieldingWays;
+      return {
+        node,
+        domain: id,
+        ways,
+        wayBytes,
+        freeWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays)),
+        cpus: cpus.length,
+        freeCpus: isClosed ? 0 : Math.max(0, cpus.length - here.runs),
+        minWays,
+        sharing: here.sharing,
+        yielding: here.yielding,
+        openWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays) + yielded),
+        isBusy: here.runs > 0 || there.runs > 0,
+        takesRuns,
+        ...(labels !== undefined && { labels }),
+      };
+    });
+  });
+}
+
+/** Of one domain, by all who lend. */
+function sumOf(lent: readonly ReadonlyMap<number, Lent>[], domain: number): Lent {
+  let sum = NOTHING_LENT;
+  for (const each of lent) {
+    const here = each.get(domain) ?? NOTHING_LENT;
+    if (here.runs === 0) continue;
+    sum = {
+      runs: sum.runs + here.runs,
+      ways: sum.ways + here.ways,
+      sharing: sum.sharing + here.sharing,
+      yielding: sum.yielding + here.yielding,
+      yieldingWays: sum.yieldingWays + here.yieldingWays,
+      alone: sum.alone + here.alone,
+    };
+  }
+  return sum;
+}
+
+/** As the nodes count it: runs that gain nothing from cache take their share of a pool, others their ways. */
+const lentWays = ({ ways, sharing }: Lent, minWays: number): number => ways + poolWays(sharing, minWays);
+
+const poolWays = (sharing: number, minWays: number): number =>
+  sharedWays(sharing, Math.max(minWays, LIMITS.minWays), LIMITS);
+
+/**
+ * What one more run takes of the free ways; infinite where the pool is full.
+ * @param ways that it shall have
+ */
+export function costOn(domain: DomainOffer, demand: Demand, ways = demand.ways): number {
+  return isSharing(demand) ? poolCost(domain.sharing, domain.minWays) : waysOn(domain, ways);
+}
+
+/** Of one more run that shares the pool with so many. */
+export function poolCost(sharing = 0, minWays = 1): number {
+  if (sharing >= poolCapacity(LIMITS)) return Number.POSITIVE_INFINITY;
+  return poolWays(sharing + 1, minWays) - poolWays(sharing, minWays);
+}
+
+/** A run never waits for more ways than the domain has: it is content with all of them. */
+export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: number): number {
+  return Math.max(1, Math.min(Math.max(ways, domain.minWays ?? 1), domain.ways));
+}
+
+/** Where ways are scarce it is content with these: they surely keep it within the slowdown that is allowed. */
+export const leastWays = ({ ways, choice }: Pick<Demand, 'ways' | 'choice'>): number =>
+  Math.min(ways, choice?.needed ?? ways);
+
+/** Whether its node is good for what the run requires. */
+export const hasLabels = ({ labels = [] }: DomainOffer, { requires = [] }: Demand): boolean =>
+  requires.every((label) => labels.includes(label));
+
+/**
+ * Whether the run could start there now.
+ * @param ways that it shall have
+ */
+export function isFit(domain: DomainOffer, demand: Demand, ways = demand.ways): boolean {
+  if (domain.freeCpus < 1 || domain.freeWays < costOn(domain, demand, ways)) return false;
+  return hasLabels(domain, demand) && !(isAlone(demand) && domain.isBusy === true);
+}
+
+/** The same domain once the run is there, with so many ways. */
+export function lendOf(domain: DomainOffer, demand: Demand, ways = demand.ways): DomainOffer {
+  const alone = isAlone(demand);
+  return {
+    ...domain,
+    freeWays: alone ? 0 : domain.freeWays - costOn(domain, demand, ways),
+    freeCpus: alone ? 0 : domain.freeCpus - 1,
+    isBusy: true,
+    sharing: (domain.sharing ?? 0) + (isSharing(demand) ? 1 : 0),
+  };
+}
+
+/** The same domain once the run is gone, which had so many ways. */
+export function returnOf(domain: DomainOffer, demand: Demand, ways: number): DomainOffer {
+  const alone = isAlone(demand);
+  const sharing = (domain.sharing ?? 0) - (isSharing(demand) ? 1 : 0);
+  const freeCpus = alone ? domain.cpus : domain.freeCpus + 1;
+  const cost = isSharing(demand) ? poolCost(sharing, domain.minWays) : waysOn(domain, ways);
+  return {
+    ...domain,
+    freeWays: alone ? domain.ways : domain.freeWays + cost,
+    freeCpus,
+    isBusy: freeCpus < domain.cpus,
+    sharing,
+  };
+}

@@ -1,0 +1,95 @@
+/**
+ * Nodes that can't start what others may: they say that an interpreter is missing there, or a run has found out that its
+ * program is, or that no process can be made. That is no fault of a run, which goes elsewhere; and the next runs of the
+ * same program don't try there first for a while.
+ */
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/ports.ts';
+import { USUAL_INTERPRETERS } from '../../master/runs/submission.ts';
+
+/** Then one run tries again. */
+const AVOIDED_MS = 300_000;
+const REMEMBERED = 1024;
+/** Characters of a program's name that are shown: whoever submits runs chooses it. */
+const SHOWN = 64;
+const NONE: ReadonlySet<NodeId> = new Set();
+
+interface Misfit {
+  readonly node: NodeId;
+  readonly program: string;
+  readonly untilMs: number;
+  /** Whether the program ran elsewhere since: only then is it the node that must be mended. */
+  isProved: boolean;
+}
+
+export class RuntimeFilter {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #found = new Map<string, Misfit>();
+  /** By interpreter: who says that it is missing, and until when that matters, since it has run elsewhere. */
+  readonly #told = new Map(
+    USUAL_INTERPRETERS.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]),
+  );
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  heard({ node, missingInterpreters = [] }: Pick<CapacityNotice, 'node' | 'missingInterpreters'>): void {
+    for (const [program, { nodes }] of this.#told) {
+      if (missingInterpreters.includes(program)) nodes.add(node);
+      else if (nodes.delete(node)) this.#found.delete(keyOf(program, node));
+    }
+  }
+
+  /** That `node` could not start the run. */
+  add({ spec }: Run, node: NodeId): void {
+    const program = programOf(spec);
+    if (this.#found.size >= REMEMBERED) this.#found.clear();
+    const untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
+    const isProved = this.#found.get(keyOf(program, node))?.isProved ?? false;
+    this.#found.set(keyOf(program, node), { node, program, untilMs, isProved });
+  }
+
+  /** That a node has run it. */
+  ran({ spec, unfit = [] }: Run, node: NodeId): void {
+    const program = programOf(spec);
+    const told = this.#told.get(program);
+    if (told !== undefined) told.untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
+    this.#found.delete(keyOf(program, node));
+    for (const other of unfit) {
+      const misfit = this.#found.get(keyOf(program, other));
+      if (misfit !== undefined) misfit.isProved = true;
+    }
+  }
+
+  /** Nodes that the run goes to only if there is no other for it; first those where it is surest to fail. */
+  for({ spec, unfit }: Run): readonly ReadonlySet<NodeId>[] {
+    const program = programOf(spec);
+    const told = this.#told.get(program)?.nodes ?? NONE;
+    if (this.#found.size === 0 && unfit === undefined) return [told];
+    const now = this.#clock.monotonicMs();
+    const found = [...this.#found.values()].filter((each) => each.program === program && each.untilMs > now);
+    return [told, new Set(unfit), new Set(found.map(({ node }) => node))];
+  }
+
+  /** What its operator must mend; null: nothing. */
+  trouble(nameOf: (node: NodeId) => string): string | null {
+    const now = this.#clock.monotonicMs();
+    const told = [...this.#told].flatMap(([program, { nodes, untilMs }]) =>
+      untilMs > now ? [...nodes].map((node) => ({ node, program })) : [],
+    );
+    const found = [...this.#found.values()].filter(({ isProved, untilMs }) => isProved && untilMs > now);
+    const first = told[0] ?? found[0];
+    if (first === undefined) return null;
+    const { size } = new Set([...told, ...found].map(({ program, node }) => keyOf(program, node)));
+    const more = size === 1 ? '' : ` (and ${size - 1} more like it)`;
+    return `${nameOf(first.node)} can't start ${first.program.slice(0, SHOWN)}, and others can${more}: install it there, or see what fsched doctor says there`;
+  }
+}
+
+/** As the command names it. */
+export const programOf = ({ command }: Pick<RunSpec, 'command'>): string =>
+  command.trim().split(/\s/, 1)[0] ?? '';
+const keyOf = (program: string, node: NodeId): string => `${node} ${program}`;

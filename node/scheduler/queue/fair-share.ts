@@ -1,0 +1,188 @@
+/**
+ * Who comes next where ways are scarce: start-time fair queueing (Goyal, Vin and Cheng, 1996) over way-seconds. Each
+ * tenant has a virtual time, which passes by the ways that its runs hold over its weight; the one whose time is least
+ * comes first. Nobody saves up: who had nothing to run begins at the time of those who did. The parts of a tenant share
+ * what it has in the same way.
+ *
+ * What a run will have is unknown when it starts, so ways that are held count for a moment more than they were held: of
+ * two that begin together none gets all because it was asked first.
+ */
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import { lineageOf, type Tenant, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Clock } from '../../lib/ports.ts';
+
+const AHEAD_MS = 1_000;
+const DAY_MS = 86_400_000;
+
+/** A tenant, or what it runs itself beside its parts. */
+export interface Account {
+  readonly parent: Account | null;
+  /** Null: what its parent runs itself. */
+  readonly name: string | null;
+  /** Its virtual time at `atMs`, in way-milliseconds over weight. */
+  time: number;
+  atMs: number;
+  ways: number;
+  runs: number;
+  /** Sum over its runs of ways times the moment since when they have them. */
+  begun: number;
+  /** The virtual time of whichever of its parts was served last. */
+  served: number;
+  /** What `order` last told of it, and for which question that was. */
+  rank: number;
+  ranked: number;
+}
+
+interface Held {
+  readonly path: readonly Account[];
+  readonly ways: number;
+  readonly sinceMs: number;
+}
+
+export interface FairShareDependencies {
+  readonly tenants: {
+    readonly get: (name: string) => Pick<Tenant, 'weight' | 'limits'> | undefined;
+    /** Of runs that are over, on that day. */
+    readonly wayMsOn: (name: string, day: number) => number;
+  };
+  readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs'>;
+}
+
+export class FairShare {
+  readonly #deps: FairShareDependencies;
+  readonly #accounts = new Map<string, Account>();
+  readonly #paths = new Map<string, readonly Account[]>();
+  readonly #root: Account;
+  readonly #held = new Map<string, Held>();
+  /** Questions after the order so far. */
+  #asked = 0;
+
+  constructor(dependencies: FairShareDependencies) {
+    this.#deps = dependencies;
+    this.#root = this.#open(null, null);
+  }
+
+  /** From now on a run has ways, or is about to. */
+  hold(spec: Pick<RunSpec, 'id' | 'tenant'>, ways: number): void {
+    const known = this.#held.get(spec.id);
+    if (known?.ways === ways) return;
+    if (known !== undefined) this.release(spec.id);
+    const sinceMs = this.#deps.clock.monotonicMs();
+    const path = this.pathOf(tenantOf(spec));
+    for (const account of path) {
+      const { parent } = account;
+      if (parent !== null) parent.served = Math.max(parent.served, this.#timeOf(account, sinceMs));
+    }
+    const held = { path, ways, sinceMs };
+    this.#count(held, 1, sinceMs);
+    this.#held.set(spec.id, held);
+  }
+
+  release(runId: string): void {
+    const held = this.#held.get(runId);
+    if (held === undefined) return;
+    this.#held.delete(runId);
+    this.#count(held, -1, this.#deps.clock.monotonicMs());
+  }
+
+  /** A tenant of which nobody waited has something to run. */
+  arrive(tenant: string): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const account of this.pathOf(tenant)) {
+      if (account.ways > 0) continue;
+      account.time = Math.max(this.#timeOf(account, nowMs), account.parent?.served ?? 0);
+      account.atMs = nowMs;
+    }
+  }
+
+  /** How tenants stand now. Negative: the first of two comes before the second; 0: neither does. */
+  order(): (one: readonly Account[], other: readonly Account[]) => number {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#asked += 1;
+    return (one, other) => {
+      let level = 0;
+      while (level < one.length && one[level] === other[level]) level += 1;
+      const [left, right] = [one[level], other[level]];
+      return left === undefined || right === undefined
+        ? 0
+        : this.#rankOf(left, nowMs) - this.#rankOf(right, nowMs);
+    };
+  }
+
+  /** Why no run like this may start now, whatever is free; null: it may. */
+  obstacle(spec: Pick<RunSpec, 'tenant' | 'ways'>, path = this.pathOf(tenantOf(spec))): string | null {
+    for (const account of path) {
+      const { name, runs, ways } = account;
+      const limits = name === null ? undefined : this.#deps.tenants.get(name)?.limits;
+      if (name === null || limits === undefined) continue;
+      if (limits.runs !== null && runs >= limits.runs)
+        return `${name} may have ${limits.runs} runs at the same time`;
+      // One that wants more than all of them gets what there is.
+      if (limits.ways !== null && ways + Math.min(spec.ways, limits.ways) > limits.ways)
+        return `${name} may have ${limits.ways} ways at the same time, and has ${ways}`;
+      if (limits.waySecondsPerDay !== null && this.#wayMsToday(account) >= limits.waySecondsPerDay * 1000)
+        return `${name} has used its ${limits.waySecondsPerDay} way-seconds of today`;
+    }
+    return null;
+  }
+
+  /** What a tenant, with its parts, has now. */
+  of(tenant: string): { readonly running: number; readonly ways: number; readonly wayMsToday: number } {
+    const account = this.pathOf(tenant).at(-2) ?? this.#root;
+    return { running: account.runs, ways: account.ways, wayMsToday: this.#wayMsToday(account) };
+  }
+
+  /** What a run had counts on the day on which it ends; what those have that aren't over counts now. */
+  #wayMsToday({ name, ways, begun }: Account): number {
+    const { clock, tenants } = this.#deps;
+    const now = ways * clock.monotonicMs() - begun;
+    return now + (name === null ? 0 : tenants.wayMsOn(name, Math.floor(clock.nowMs() / DAY_MS)));
+  }
+
+  #rankOf(account: Account, nowMs: number): number {
+    if (account.ranked !== this.#asked) {
+      account.rank = this.#timeOf(account, nowMs + AHEAD_MS);
+      account.ranked = this.#asked;
+    }
+    return account.rank;
+  }
+
+  #timeOf(account: Account, nowMs: number): number {
+    if (account.ways === 0) return account.time;
+    return account.time + (account.ways * (nowMs - account.atMs)) / this.#weightOf(account);
+  }
+
+  #weightOf({ name }: Account): number {
+    return (name === null ? undefined : this.#deps.tenants.get(name)?.weight) ?? 1;
+  }
+
+  #count({ path, ways, sinceMs }: Held, by: 1 | -1, nowMs: number): void {
+    for (const account of path) {
+      account.time = this.#timeOf(account, nowMs);
+      account.atMs = nowMs;
+      account.ways += by * ways;
+      account.runs += by;
+      account.begun += by * ways * sinceMs;
+    }
+  }
+
+  /** From the whole tenant to what runs. */
+  pathOf(tenant: string): readonly Account[] {
+    const known = this.#paths.get(tenant);
+    if (known !== undefined) return known;
+    const path: Account[] = [];
+    for (const name of lineageOf(tenant)) {
+      const account = this.#accounts.get(name) ?? this.#open(name, path.at(-1) ?? this.#root);
+      this.#accounts.set(name, account);
+      path.push(account);
+    }
+    path.push(this.#open(null, path.at(-1) ?? this.#root));
+    this.#paths.set(tenant, path);
+    return path;
+  }
+
+  #open(name: string | null, parent: Account | null): Account {
+    const atMs = this.#deps.clock.monotonicMs();
+    return { parent, name, time: 0, atMs, ways: 0, runs: 0, begun: 0, served: 0, rank: 0, ranked: 0 };
+  }
+}

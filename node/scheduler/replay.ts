@@ -1,0 +1,127 @@
+/**
+ * What became of runs on other machines: they come when they came and take as long as they took, and who is next, and
+ * where, is decided by the parts that decide it for the master. Pure: time passes from one event to the next.
+ */
+
+import { MAX_WAYS } from '../../protocols/schema/fields.ts';
+import type { Run, RunSpec } from '../../protocols/schema/run.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
+import { Heap, type Heaped } from '../lib/heap.ts';
+import type { Placement } from '../state/lent-ways.ts';
+import { Offers } from './capacity/offer-index.ts';
+import { type DomainOffer, leastWays } from './capacity/offers.ts';
+import { planQueue } from './plan.ts';
+import { ConcurrencyLimits, type ConcurrencyLimitsDependencies } from './queue/concurrency-limits.ts';
+import { FairShare, type FairShareDependencies } from './queue/fair-share.ts';
+import { RunQueue, STARVATION_MS } from './queue/run-queue.ts';
+
+/**
+ * What a run would have asked for. None gives it fewer ways than keep it within its allowed slowdown, so that it would
+ * have taken about as long as it took.
+ */
+export const POLICIES = {
+  fsched: (spec) => spec,
+  'first-come': ({ tenant: _tenant, priority: _priority, ...spec }) => spec,
+  'least-ways': (spec) => ({ ...spec, ways: leastWays(spec) }),
+  'whole-cache': (spec) => ({ ...spec, ways: MAX_WAYS, choice: null }),
+} as const satisfies Record<string, (spec: RunSpec) => RunSpec>;
+export type Policy = keyof typeof POLICIES;
+
+export interface PastRun {
+  /** As it was when it came. */
+  readonly run: Run;
+  /** From its place to its end. */
+  readonly tookMs: number;
+}
+
+export interface ReplayDependencies extends ConcurrencyLimitsDependencies {
+  /** What they may have of a day isn't counted. */
+  readonly tenants: Pick<FairShareDependencies['tenants'], 'get'>;
+}
+
+export interface Replay {
+  /** Of each run that found a place, ascending. */
+  readonly waitsMs: readonly number[];
+  /** The same by tenant, in any order. */
+  readonly tenantWaitsMs: ReadonlyMap<string, readonly number[]>;
+  /** Runs for which there never was one. */
+  readonly unplaced: number;
+  /** From the first that came to the last that ended. */
+  readonly lastsMs: number;
+  /** Share of all ways that were lent in that time. */
+  readonly waysInUse: number;
+}
+
+interface Ending extends Heaped {
+  readonly atMs: number;
+  readonly past: PastRun;
+  readonly placement: Placement;
+}
+
+/** @param past the oldest first */
+export function replay(
+  past: readonly PastRun[],
+  domains: readonly DomainOffer[],
+  { tenants, tables }: ReplayDependencies,
+  policy: Policy = 'fsched',
+): Replay {
+  let nowMs = past[0]?.run.spec.createdAtMs ?? 0;
+  const beganAtMs = nowMs;
+  const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
+  // All count as one tenant then, whose limits are not meant for them.
+  const get = (name: string) => (policy === 'first-come' ? undefined : tenants.get(name));
+  const shares = new FairShare({ tenants: { get, wayMsOn: () => 0 }, clock });
+  const limits = new ConcurrencyLimits({ tables });
+  const waiting = new RunQueue(shares, limits);
+  const offers = new Offers(domains);
+  const endings = new Heap<Ending>((left, right) => left.atMs < right.atMs);
+  const byId = new Map(past.map((each) => [each.run.spec.id, each]));
+  const tenantWaitsMs = new Map<string, number[]>(past.map(({ run }) => [tenantOf(run.spec), []]));
+  let wayMs = 0;
+
+  const end = ({ past: { run, tookMs }, placement }: Ending): void => {
+    shares.release(run.spec.id);
+    limits.release(run.spec.id);
+    offers.return(run.spec, placement);
+    wayMs += placement.ways * tookMs;
+  };
+  const start = (): void => {
+    const queue = waiting.queue(() => offers.mostWays);
+    for (const { run, placement } of planQueue(queue, offers, { nowMs, starvationMs: STARVATION_MS })) {
+      const found = byId.get(run.spec.id);
+      waiting.forget(run.spec.id);
+      if (found === undefined) continue;
+      shares.hold(run.spec, placement.ways);
+      limits.hold(run.spec);
+      tenantWaitsMs.get(tenantOf(found.run.spec))?.push(nowMs - run.spec.createdAtMs);
+      endings.add({ atMs: nowMs + found.tookMs, past: found, placement, place: -1 });
+    }
+  };
+
+  let next = 0;
+  for (;;) {
+    const comesAtMs = past[next]?.run.spec.createdAtMs ?? Number.POSITIVE_INFINITY;
+    const first = endings.first;
+    if (first === undefined && next >= past.length) break;
+    if (first !== undefined && first.atMs <= comesAtMs) {
+      nowMs = Math.max(nowMs, first.atMs);
+      endings.remove(first);
+      end(first);
+    } else {
+      nowMs = Math.max(nowMs, comesAtMs);
+      const come = past[next++];
+      if (come !== undefined) waiting.put({ ...come.run, spec: POLICIES[policy](come.run.spec) });
+    }
+    start();
+  }
+  const waitsMs = [...tenantWaitsMs.values()].flat();
+  const lastsMs = nowMs - beganAtMs;
+  const allWays = domains.reduce((sum, { ways }) => sum + ways, 0);
+  return {
+    waitsMs: waitsMs.sort((left, right) => left - right),
+    tenantWaitsMs,
+    unplaced: past.length - waitsMs.length,
+    lastsMs,
+    waysInUse: lastsMs === 0 || allWays === 0 ? 0 : wayMs / (lastsMs * allWays),
+  };
+}

@@ -1,0 +1,115 @@
+/**
+ * The latest events of the cluster, as this node has applied the log; all nodes have the same. Whoever follows them holds
+ * no more than the id that it has come to, and reads on from there: here, or at another node.
+ */
+
+import {
+  type ClusterEvent,
+  type EventFilter,
+  type EventId,
+  isWanted,
+} from '../../../protocols/schema/event.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel } from '../../lib/ports.ts';
+import { Signal } from '../../lib/signal.ts';
+import type { EventFeed } from '../../rest/backend.ts';
+import type { Tables } from '../../state/tables.ts';
+import { eventOf } from './event-of.ts';
+
+/** Each takes some 200 bytes. */
+const KEPT_EVENTS = 16_384;
+/** Looked at in one piece, so that a reader who is far behind doesn't hold up the others. */
+const EVENTS_AT_ONCE = 256;
+const FORMER_MEMBERS = 64;
+
+export interface EventLogOptions {
+  /** So many are kept at least, and twice as many at most. @default 16384 */
+  readonly keptEvents?: number;
+}
+
+/** A filter by function name matches in the caller's own tenant only; a task id matches in any visible tenant. */
+function isInNameScope(event: ClusterEvent, { task, within }: EventFilter): boolean {
+  if (task === null || !('taskId' in event) || event.taskId === task) return true;
+  return tenantOf(event) === (within ?? DEFAULT_TENANT);
+}
+
+export class EventLog implements EventFeed {
+  readonly #kept: number;
+  readonly #news = new Signal();
+  /** By id. */
+  #events: ClusterEvent[] = [];
+  /** Events up to this id may have been, and are not here. */
+  #missingTo = 0;
+  /** Names of members that were removed: a moment later their runs are queued again. */
+  readonly #former = new Map<NodeId, string>();
+  #last = 0;
+
+  constructor(
+    { keptEvents = KEPT_EVENTS }: EventLogOptions,
+    { tables }: { readonly tables: Pick<Tables, 'run' | 'task' | 'member' | 'onApplied' | 'onReplaced'> },
+  ) {
+    this.#kept = keptEvents;
+    const formerMember = (id: NodeId): string | null => this.#former.get(id) ?? null;
+    tables.onApplied((command, result, applied) => {
+      // The log is read anew, or is another.
+      if (applied.index <= this.#last) this.#beginAfter(applied.index - 1);
+      this.#last = applied.index;
+      const event = eventOf(command, result, applied, { tables, formerMember });
+      if (event !== null) this.#add(event);
+    });
+    tables.onReplaced((index) => this.#beginAfter(index));
+  }
+
+  get last(): EventId {
+    return this.#last;
+  }
+
+  read(after: EventId, filter: EventFilter): ReturnType<EventFeed['read']> {
+    const missed: ClusterEvent[] =
+      after < this.#missingTo ? [{ type: 'events-missed', id: this.#missingTo, atMs: null, after }] : [];
+    const from = this.#firstAfter(after);
+    const found = this.#events.slice(from, from + EVENTS_AT_ONCE);
+    const isAll = from + found.length === this.#events.length;
+    const upTo = isAll ? Math.max(after, this.#last) : (found.at(-1)?.id ?? after);
+    const wanted = found.filter((event) => isWanted(event, filter) && isInNameScope(event, filter));
+    return { events: [...missed, ...wanted], upTo };
+  }
+
+  onNews(listener: () => void): Cancel {
+    return this.#news.on(listener);
+  }
+
+  #add(event: ClusterEvent): void {
+    this.#rememberName(event);
+    this.#events.push(event);
+    if (this.#events.length > 2 * this.#kept) {
+      const dropped = this.#events.splice(0, this.#events.length - this.#kept);
+      this.#missingTo = dropped.at(-1)?.id ?? this.#missingTo;
+    }
+    this.#news.raise();
+  }
+
+  #beginAfter(index: number): void {
+    this.#events = [];
+    this.#missingTo = this.#last = index;
+    this.#news.raise();
+  }
+
+  #firstAfter(id: EventId): number {
+    let [low, high] = [0, this.#events.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#events[middle]?.id ?? 0) > id) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  #rememberName(event: ClusterEvent): void {
+    if (event.type !== 'member-left' || event.nodeName === null) return;
+    this.#former.set(event.node, event.nodeName);
+    const [oldest] = this.#former.keys();
+    if (this.#former.size > FORMER_MEMBERS && oldest !== undefined) this.#former.delete(oldest);
+  }
+}

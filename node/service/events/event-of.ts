@@ -1,0 +1,178 @@
+/** What an applied command is to people: pure, so that every node tells the same of the same entry. */
+import type { Command } from '../../../protocols/schema/command.ts';
+import { type ClusterEvent, MAX_REASON_LENGTH } from '../../../protocols/schema/event.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
+import type { Applied, Tables } from '../../state/tables.ts';
+import type { ApplyResult } from '../../state/types.ts';
+
+export interface EventContext {
+  /** As they are after the command. */
+  readonly tables: Pick<Tables, 'run' | 'task' | 'member'>;
+  /** The name of a node that is no member any more; null: nobody knows. */
+  readonly formerMember: (id: NodeId) => string | null;
+}
+
+/** Without what all events have. */
+type Told = {
+  [T in ClusterEvent['type']]: Omit<Extract<ClusterEvent, { type: T }>, 'id' | 'atMs'>;
+}[ClusterEvent['type']];
+type Step<T extends Command['type']> = Extract<Command, { type: T }>;
+
+const cut = (text: string): string => text.slice(0, MAX_REASON_LENGTH);
+
+/** Null for what changed nothing that people follow. */
+export function eventOf(
+  command: Command,
+  result: ApplyResult,
+  { index, wasKnown, former }: Applied,
+  context: EventContext,
+): ClusterEvent | null {
+  if (!result.ok || wasKnown) return null;
+  const told = tell(command, result, former, context);
+  return told && { id: index, atMs: momentOf(command), ...told };
+}
+
+function tell(
+  command: Command,
+  result: Extract<ApplyResult, { ok: true }>,
+  former: Applied['former'],
+  context: EventContext,
+): Told | null {
+  const { tables } = context;
+  const node = (id: NodeId) => ({ node: id, nodeName: tables.member(id)?.name ?? context.formerMember(id) });
+  switch (command.type) {
+    case 'run-create':
+    case 'run-assign':
+    case 'run-start':
+    case 'run-requeue':
+    case 'run-finish':
+    case 'run-expire':
+    case 'run-cancel': {
+      const run = tables.run('runId' in command ? command.runId : command.spec.id);
+      if (run === undefined) return null;
+      const names = { node, functionName: nameOfTask(run.spec.taskId, tables) };
+      // What becomes of a second attempt is news where it gives the result, which is told of the run.
+      if (run.spec.rivalOf !== undefined)
+        return command.type === 'run-create' ? tellRace(tables.run(run.spec.rivalOf.runId), names) : null;
+      return tellRun(command, run, names);
+    }
+    case 'task-create': {
+      const { id, name, size, staged } = command.task;
+      if (staged) return null;
+      return { type: 'task-uploaded', taskId: id, functionName: name, ...ownerOf(command.task), size };
+    }
+    case 'task-delete':
+      if (former?.staged) return null;
+      return {
+        type: 'task-deleted',
+        taskId: command.taskId,
+        functionName: former?.name ?? command.taskId,
+        ...ownerOf(former ?? {}),
+      };
+    case 'profile-put': {
+      const { taskId, inputSize, profiler, node: at } = command.profile;
+      const functionName = nameOfTask(taskId, tables);
+      const owner = ownerOf(tables.task(taskId) ?? {});
+      return { type: 'task-benchmarked', taskId, functionName, ...owner, ...node(at), inputSize, profiler };
+    }
+    case 'member-put':
+    case 'member-admit':
+      return { type: 'member-joined', ...node(command.member.id) };
+    case 'member-remove':
+      return { type: 'member-left', node: command.id, nodeName: former?.name ?? null };
+    case 'member-drain':
+      return { type: command.drained ? 'member-drained' : 'member-undrained', ...node(command.id) };
+    case 'master-begin':
+      return { type: 'master-changed', ...node(command.id), term: command.term };
+    case 'model-put':
+      return { type: 'model-changed', version: result.modelVersion ?? 0 };
+    case 'model-select':
+      return { type: 'model-changed', version: command.version };
+    default:
+      return null;
+  }
+}
+
+const ownerOf = ({ tenant }: { readonly tenant?: string }): { readonly tenant?: string } =>
+  tenant === undefined ? {} : { tenant };
+
+/** A run that isn't over has its task. */
+const nameOfTask = (id: string, tables: Pick<Tables, 'task'>): string => tables.task(id)?.name ?? id;
+
+interface Names {
+  readonly node: (id: NodeId) => { readonly node: NodeId; readonly nodeName: string | null };
+  readonly functionName: string;
+}
+
+const aboutRun = ({ spec }: Run, { functionName }: Names) => ({
+  runId: spec.id,
+  taskId: spec.taskId,
+  functionName,
+  purpose: spec.purpose,
+  ...ownerOf(spec),
+});
+
+function tellRace(run: Run | undefined, names: Names): Told | null {
+  if (run?.rival === undefined) return null;
+  const { node, afterMs, expectedMs } = run.rival;
+  const seconds = { afterSeconds: afterMs / 1000, expectedSeconds: expectedMs / 1000 };
+  return { type: 'run-raced', ...aboutRun(run, names), ...names.node(node), ...seconds };
+}
+
+function tellRun(
+  command: Step<
+    'run-create' | 'run-assign' | 'run-start' | 'run-requeue' | 'run-finish' | 'run-expire' | 'run-cancel'
+  >,
+  run: Run,
+  names: Names,
+): Told {
+  const { assignment, attempts, result, error } = run;
+  const about = aboutRun(run, names);
+  const place = assignment && names.node(assignment.node);
+  if (isTerminal(run)) {
+    return {
+      type: 'run-ended',
+      ...about,
+      ...(place ?? { node: null, nodeName: null }),
+      attempt: attempts,
+      state: run.state as Extract<Told, { type: 'run-ended' }>['state'],
+      exitStatus: result?.exitStatus ?? null,
+      seconds: result && result.executionTimeNs / 1e9,
+      error: error && cut(error),
+    };
+  }
+  if (assignment === null || place === null) return { type: 'run-queued', ...about };
+  const attempt = { ...about, ...place, attempt: assignment.attempt };
+  switch (command.type) {
+    case 'run-requeue':
+      return { type: 'run-requeued', ...attempt, reason: cut(command.reason) };
+    // Its program failed, and it is tried again.
+    case 'run-finish':
+      return { type: 'run-requeued', ...attempt, reason: cut(error ?? '') };
+    case 'run-start':
+      return { type: 'run-started', ...attempt };
+    default:
+      return { type: 'run-placed', ...attempt, domain: assignment.domain, ways: assignment.ways };
+  }
+}
+
+/** Null where the log doesn't tell. */
+function momentOf(command: Command): number | null {
+  switch (command.type) {
+    case 'run-create':
+      return command.assignment?.atMs ?? command.spec.createdAtMs;
+    case 'run-assign':
+      return command.assignment.atMs;
+    case 'task-create':
+      return command.task.createdAtMs;
+    case 'profile-put':
+      return command.profile.measuredAtMs;
+    case 'member-put':
+      return command.member.joinedAtMs;
+    case 'model-put':
+      return command.model.trainedAtMs;
+    default:
+      return 'atMs' in command ? (command.atMs ?? null) : null;
+  }
+}

@@ -1,0 +1,79 @@
+/** Publishes what is always being replaced: this node's capacity, and the digest while it is master. */
+
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Signal } from '../../lib/signal.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { HEARTBEAT_MS, spacingMs } from '../../membership/pace.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import type { NodeStatusReporter } from './node-status.ts';
+
+/** Changes within this time go out as one message: outbound gossip has no back-pressure. */
+const COALESCE_MS = 50;
+export interface GossiperDependencies {
+  readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest'>;
+  readonly board: CapacityBoard;
+  readonly self: Pick<NodeStatusReporter, 'capacity' | 'digest'>;
+  /** A message goes out soon after it. */
+  readonly changed: Signal;
+  /** How many there are. */
+  readonly members: () => number;
+  readonly clock: Clock;
+}
+
+export class Gossiper {
+  readonly #deps: GossiperDependencies;
+  #sequence = 0;
+  #publishedAtMs = Number.NEGATIVE_INFINITY;
+  #due: Cancel | null = null;
+  #stops: Cancel[] = [];
+
+  constructor(dependencies: GossiperDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    const { clock, changed } = this.#deps;
+    this.#stops = [clock.every(HEARTBEAT_MS, () => this.#beat()), changed.on(() => this.#publishSoon())];
+    this.publish();
+  }
+
+  stop(): void {
+    this.#due?.();
+    this.#due = null;
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** Of the master all hear every second; of what a node has the more seldom the more of them there are. */
+  #beat(): void {
+    if (this.#dueInMs() <= 0) this.publish();
+    else this.#publishDigest();
+  }
+
+  #dueInMs(): number {
+    const { clock, members } = this.#deps;
+    return this.#publishedAtMs + spacingMs(members()) - clock.monotonicMs();
+  }
+
+  #publishSoon(): void {
+    if (this.#due !== null) return;
+    this.#due = this.#deps.clock.after(Math.max(COALESCE_MS, this.#dueInMs()), () => this.publish());
+  }
+
+  publish(): void {
+    const { self, board, mesh, clock } = this.#deps;
+    this.#due?.();
+    this.#due = null;
+    this.#publishedAtMs = clock.monotonicMs();
+    this.#sequence += 1;
+    const notice = { ...self.capacity(), sequence: this.#sequence };
+    board.hear(notice);
+    mesh.publishCapacity(notice);
+    this.#publishDigest();
+  }
+
+  #publishDigest(): void {
+    const { self, mesh } = this.#deps;
+    const digest = self.digest();
+    if (digest) mesh.publishDigest(digest);
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * What this node tells of itself: its capacity to all, the cluster's digest while it is master, everything to who
+ * inspects it.
+ */
+
+import type { ModelHost } from '../../../predictor/model-host.ts';
+import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../../protocols/schema/capacity.ts';
+import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
+import type { Platforms } from '../../../protocols/schema/function.ts';
+import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import type { Inspection } from '../../../protocols/schema/views.ts';
+import type { Topology } from '../../llc/types.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import type { Interpreters } from '../../worker/interpreters.ts';
+import type { MachineReading } from '../../worker/machine.ts';
+import type { ProfilerSet } from '../../worker/profilers/profiler-set.ts';
+import type { Worker } from '../../worker/worker.ts';
+import { type ClusterViewDependencies, viewCluster } from '../cluster-view.ts';
+import type { MasterLifecycle } from '../master-lifecycle.ts';
+import type { ModelSync } from '../sync/model-sync.ts';
+import type { StateCheck } from './state-check.ts';
+
+export interface NodeStatusReporterOptions {
+  readonly name: string;
+  readonly version: string;
+  readonly labels: readonly string[];
+  /** Of one run; null: none. */
+  readonly memoryLimit: number | null;
+}
+
+export interface NodeStatusReporterDependencies extends ClusterViewDependencies {
+  readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'twins'>;
+  readonly topology: Topology;
+  readonly worker: Pick<Worker, 'capacity' | 'held'>;
+  readonly profilers: Pick<ProfilerSet, 'names'>;
+  readonly interpreters: Pick<Interpreters, 'missing'>;
+  readonly functions: { readonly platforms: Platforms };
+  readonly launcher: { readonly allowsNetwork: boolean; readonly limitStatus: LimitStatus | null };
+  readonly host: Pick<ModelHost, 'info'>;
+  readonly modelKeeper: Pick<ModelSync, 'trouble'>;
+  readonly seat: Pick<MasterLifecycle, 'master'>;
+  readonly check: Pick<StateCheck, 'newest'>;
+  readonly readMachine: () => MachineReading;
+  /** Whether runs are started now. */
+  readonly takesRuns: () => boolean;
+  /** What the operator of this node must mend, a clause each. */
+  readonly troubles: () => readonly string[];
+  /** How runs of this node are held to their ways. */
+  readonly enforcement: () => NodeEnforcement;
+  /** The last digest that was heard; null: none was. */
+  readonly heard: () => ClusterDigest | null;
+  /** Where REST is served. */
+  readonly rest: { readonly url: string };
+}
+
+export class NodeStatusReporter {
+  readonly #options: NodeStatusReporterOptions;
+  readonly #deps: NodeStatusReporterDependencies;
+  readonly #startedAtMs: number;
+
+  constructor(options: NodeStatusReporterOptions, dependencies: NodeStatusReporterDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#startedAtMs = dependencies.clock.nowMs();
+  }
+
+  capacity(): Omit<CapacityNotice, 'sequence'> {
+    const { mesh, topology, worker, profilers, host, enforcement, readMachine, takesRuns, troubles } =
+      this.#deps;
+    const { version: modelVersion } = host.info();
+    const { name, version, labels, memoryLimit } = this.#options;
+    return {
+      node: mesh.id,
+      name,
+      version,
+      startedAtMs: this.#startedAtMs,
+      atMs: this.#deps.clock.nowMs(),
+      featureLevel: SUPPORTED_LEVEL,
+      ...LEGACY_FLAGS,
+      mostMemoryBytes: memoryLimit,
+      ...(labels.length > 0 && { labels }),
+      missingInterpreters: this.#deps.interpreters.missing,
+      platforms: this.#deps.functions.platforms,
+      allowsNetwork: this.#deps.launcher.allowsNetwork,
+      cpuModel: topology.cpuModel,
+      enforcement: enforcement(),
+      ...readMachine(),
+      ...worker.capacity(),
+      profilers: profilers.names(),
+      modelVersion,
+      takesRuns: takesRuns(),
+      troubles: troubles(),
+    };
+  }
+
+  /** Null while this node isn't master. */
+  digest(): ClusterDigest | null {
+    const { consensus, tables, mesh, seat, check } = this.#deps;
+    if (!seat.master) return null;
+    const { term, commitIndex } = consensus.status();
+    return {
+      term,
+      master: mesh.id,
+      commitIndex,
+      versions: tables.versions(),
+      queued: tables.queueLength,
+      running: tables.placedCount,
+      ...(check.newest && { checksum: check.newest }),
+    };
+  }
+
+  inspection(): Inspection {
+    const { mesh, worker, tables, host, modelKeeper, heard, rest, launcher } = this.#deps;
+    const { name, version } = this.#options;
+    return {
+      node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
+      cluster: viewCluster(this.#deps),
+      peers: mesh.peers(),
+      capacity: this.capacity(),
+      held: worker.held(),
+      ...(launcher.limitStatus && { limits: launcher.limitStatus }),
+      digest: heard(),
+      model: { ...host.info(), current: tables.models.current, trouble: modelKeeper.trouble },
+      tables: { versions: tables.versions(), fingerprint: tables.fingerprint() },
+    };
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Sees whether this node's tables are those of the master. The same log gives the same tables, unless memory failed, or a
+ * disk gave back something else and nobody noticed. After every so many changes each node computes a checksum of all its
+ * tables, a chunk at a time; the master gossips its own, and the others compare.
+ */
+import { createHash } from 'node:crypto';
+import { setImmediate as breathe } from 'node:timers/promises';
+import type { ClusterDigest, TableChecksum } from '../../../protocols/schema/capacity.ts';
+import type { Cancel } from '../../lib/ports.ts';
+import type { Tables } from '../../state/tables.ts';
+
+const CHANGES = 10_000;
+const LONG_QUEUE = 5000;
+/** A node may be ahead of what it hears, or behind. */
+const KEPT = 4;
+
+export interface StateCheckOptions {
+  /** Between two checksums. @default 10000 */
+  readonly changes?: number;
+}
+
+export interface StateCheckDependencies {
+  readonly tables: Pick<Tables, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
+  /** The last digest that was heard; null: none was. */
+  readonly heard: () => ClusterDigest | null;
+}
+
+export class StateCheck {
+  readonly #every: number;
+  readonly #deps: StateCheckDependencies;
+  /** The latest last. */
+  #own: TableChecksum[] = [];
+  #number: number;
+  #isBusy = false;
+  #stops: Cancel[] = [];
+
+  constructor({ changes = CHANGES }: StateCheckOptions, dependencies: StateCheckDependencies) {
+    this.#every = changes;
+    this.#deps = dependencies;
+    this.#number = this.#due();
+  }
+
+  /** To be called before the log is read, for all nodes count from its beginning. */
+  start(): void {
+    const { tables } = this.#deps;
+    this.#stops = [
+      tables.onApplied(() => this.#applied()),
+      tables.onReplaced(() => {
+        this.#number = this.#due();
+      }),
+    ];
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** For the digest of a master; undefined: there is none yet. */
+  get newest(): TableChecksum | undefined {
+    return this.#own.at(-1);
+  }
+
+  /** What the operator of this node must know of; null: nothing. */
+  get trouble(): string | null {
+    const theirs = this.#deps.heard()?.checksum;
+    const own = this.#own.find(({ number }) => number === theirs?.number);
+    if (theirs === undefined || own === undefined || own.sha256 === theirs.sha256) return null;
+    return "its tables are not the master's, so one of both has a fault in its memory or on its disk: examine them; if only this one says so remove it, remove its data directory, and let it join anew";
+  }
+
+  #due(): number {
+    return Math.floor(this.#deps.tables.changes / this.#every);
+  }
+
+  #applied(): void {
+    const number = this.#due();
+    if (number === this.#number) return;
+    this.#number = number;
+    // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same ones.
+    const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.tables.queueLength / LONG_QUEUE)));
+    if (number % stride !== 0) return;
+    // One that is left out is compared by nobody; the next will do.
+    if (!this.#isBusy) void this.#compute(number, this.#deps.tables.snapshot());
+  }
+
+  async #compute(number: number, state: Iterable<Uint8Array>): Promise<void> {
+    this.#isBusy = true;
+    const hash = createHash('sha256');
+    for (const chunk of state) {
+      hash.update(chunk);
+      await breathe();
+    }
+    this.#own = [...this.#own.slice(1 - KEPT), { number, sha256: hash.digest('hex') }];
+    this.#isBusy = false;
+  }
+}

@@ -1,0 +1,220 @@
+/** One program that the node's launcher starts, watches and ends (`node/launcher/`). */
+import { constants } from 'node:os';
+import { basename } from 'node:path';
+import { getSystemErrorMessage } from 'node:util';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Ending, Refusal } from '../../launcher/frames.ts';
+import type { NativeLauncher, NativeProgram } from '../../launcher/native-launcher.ts';
+import { liesNoExec } from '../../os/no-exec.ts';
+import { countsFileOf } from '../workspace/work-directory.ts';
+import type { Driver, ProcessSpec } from './driver.ts';
+import {
+  KILLED,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  type ProcessEnd,
+} from './executor.ts';
+import { type CareDependencies, type CaredProgram, ProcessSupervisor } from './supervisor.ts';
+
+/** As a shell tells of a program that isn't there, and of one that can't be run (POSIX, 2.8.2). */
+const NOT_FOUND = 127;
+const NOT_EXECUTABLE = 126;
+const NO_SPACE: readonly number[] = [constants.errno.ENOSPC, constants.errno.EDQUOT];
+
+export interface NativeProcess extends LaunchedProcess {
+  readonly program: NativeProgram;
+  /** The warm pool clears this when it gives the process a run. */
+  readonly standby?: { isIdle: boolean };
+}
+
+export function nativeDriver(launcher: NativeLauncher, dependencies: Omit<CareDependencies, 'kill'>): Driver {
+  return {
+    capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
+    start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }),
+  };
+}
+
+/** A failure leaves nothing running. Throws when the machine has no room for a control group. */
+async function startNatively(
+  launcher: NativeLauncher,
+  prepared: ProcessSpec,
+  dependencies: CareDependencies,
+): Promise<Outcome<NativeProcess, LaunchFailure>> {
+  const { order, directory, environment, access } = prepared;
+  const { isolator, kill, clock } = dependencies;
+  const preparedAtMs = clock.nowMs();
+  const isolated = await isolator.order(order.user, order.cpus, directory, prepared.program, access);
+  const group = isolator.createGroup(basename(directory), order);
+  const started = await launcher.start({
+    ...isolated,
+    environment,
+    input: prepared.input,
+    outputLimitBytes: order.outputLimitBytes,
+    file: prepared.file,
+    isRemoved: prepared.mayRemove,
+    groupFile: group?.entrance ?? null,
+    isHeld: order.enter != null,
+    isWarm: prepared.isWarm,
+    countsFile: order.instrument == null ? null : countsFileOf(directory),
+  });
+  const ready = started.ok ? await readyOf(started.value, order, kill) : notStarted(started.error);
+  if (!started.ok || !ready.ok) {
+    await group?.remove();
+    return ready.ok ? notStarted('the launcher of the node is gone') : ready;
+  }
+  const program = started.value;
+  const startedAtMs = clock.nowMs();
+  const pid = ready.value;
+  const isolation = { ...isolator.describe(order.user, access), pinned: isolated.cpus.length > 0 };
+  const state = { isRunning: true, terminated: false };
+  const terminate = (): boolean => {
+    if (!state.isRunning) return false;
+    state.terminated = true;
+    program.terminate();
+    return true;
+  };
+  const standby = { isIdle: prepared.isWarm };
+  const isIdle = (): boolean => standby.isIdle;
+  const ended = attend(program, { ...prepared, pid, group, isIdle }, state, dependencies);
+  const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
+  const { cpus } = isolated;
+  return succeed({
+    program,
+    standby,
+    pid,
+    cpus,
+    preparedAtMs,
+    startedAtMs,
+    isolation,
+    output,
+    terminate,
+    ended,
+  });
+}
+
+/** Its number, once it is where it belongs and has begun, or could not be executed, which is an end like others. */
+async function readyOf(
+  program: NativeProgram,
+  order: LaunchOrder,
+  kill: AbortSignal,
+): Promise<Outcome<number, LaunchFailure>> {
+  const end = () => program.kill();
+  kill.addEventListener('abort', end, { once: true });
+  if (kill.aborted) end();
+  try {
+    const ready = await program.ready;
+    if (!ready.ok) return fail(explain(ready.error));
+    if (order.enter != null) {
+      const refused = await enterPartition(order.enter, ready.value);
+      if (refused === null) program.go();
+      else {
+        program.kill();
+        await program.begun;
+        return kill.aborted ? fail(KILLED) : refused;
+      }
+    }
+    const begun = await program.begun;
+    return begun.ok || begun.error.step === 'exec' ? ready : fail(explain(begun.error));
+  } finally {
+    kill.removeEventListener('abort', end);
+  }
+}
+
+/** Null once it is where it belongs, or why it must not go on. */
+export async function enterPartition(
+  enter: (pid: number) => Promise<void>,
+  pid: number,
+): Promise<Outcome<never, LaunchFailure> | null> {
+  try {
+    await enter(pid);
+    return null;
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    return notStarted(`the program could not be put into its partition: ${reason}`);
+  }
+}
+
+const WHAT: Readonly<Record<Exclude<Refusal['step'], 'killed'>, string>> = {
+  directory: 'its directory could not be filled',
+  fork: 'no process could be made for it',
+  group: 'it could not be put into its control group',
+  namespaces: 'it could not be given namespaces',
+  view: 'its sandbox could not be built',
+  cpus: 'it could not be kept to the CPUs of its domain',
+  limits: 'its limits could not be set',
+  user: 'it could not become its user',
+  exec: 'it could not be executed',
+};
+
+function explain(refusal: Refusal): LaunchFailure {
+  const { step, errno } = refusal;
+  if (step === 'killed') return KILLED;
+  const code = step === 'directory' && NO_SPACE.includes(errno) ? 'NO_ROOM' : 'NOT_STARTED';
+  return { code, message: `the program could not be started: ${whyRefused(refusal)}` };
+}
+
+/** As a clause about the program. */
+export function whyRefused({ step, errno }: Refusal): string {
+  if (step === 'killed') return 'it was killed';
+  return `${WHAT[step]} (${errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno)})`;
+}
+
+/** From its beginning to the moment when nothing of it is left. */
+async function attend(
+  program: NativeProgram,
+  cared: CaredProgram,
+  state: { isRunning: boolean; readonly terminated: boolean },
+  dependencies: CareDependencies,
+): Promise<ProcessEnd | null> {
+  const care = new ProcessSupervisor(cared, dependencies);
+  let killed = false;
+  const end = () => {
+    killed = true;
+    program.kill();
+  };
+  care.kills.addEventListener('abort', end, { once: true });
+  if (care.kills.aborted) end();
+  const begun = await program.begun;
+  const ending = begun.ok ? await program.ended : unexecuted(begun.error);
+  care.kills.removeEventListener('abort', end);
+  state.isRunning = false;
+  const { terminated } = state;
+  const isNoExec = !begun.ok && (await liesNoExec(cared.directory));
+  if (ending?.isContained !== true) await care.sweep(null);
+  const { outOfMemoryAtBytes, overDisk } = care;
+  const wasStopped = killed || terminated || ending === null;
+  const isRemoved = await care.end({ isRemoved: ending?.isRemoved === true, wasStopped });
+  if (ending === null) return null;
+  const { exitStatus, executionTimeNs, usage, isTruncated, isContained } = ending;
+  const captured = (stream: 'stdout' | 'stderr') => ({
+    bytes: program[stream].from(0),
+    truncated: isTruncated[stream],
+  });
+  return {
+    ...{ exitStatus, executionTimeNs, usage, killed, terminated, outOfMemoryAtBytes, overDisk },
+    isUnexecuted: !begun.ok,
+    isNoExec,
+    isGone: isContained && isRemoved,
+    signal: Object.entries(constants.signals).find(([, number]) => number === ending.signal)?.[0] ?? null,
+    stdout: captured('stdout'),
+    stderr: captured('stderr'),
+  };
+}
+
+/** Of a program whose file, or the interpreter in whose first line, can't be executed. */
+function unexecuted({ errno }: Refusal): Ending {
+  const usage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMemoryBytes: 0 };
+  const exitStatus = errno === constants.errno.ENOENT ? NOT_FOUND : NOT_EXECUTABLE;
+  const isTruncated = { stdout: false, stderr: false };
+  return {
+    isContained: true,
+    isRemoved: false,
+    isTruncated,
+    exitStatus,
+    signal: 0,
+    executionTimeNs: 0,
+    usage,
+  };
+}

@@ -1,0 +1,298 @@
+/** The real adapter of the process port: Linux processes. */
+import { realpath, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { NativeLauncher } from '../../launcher/native-launcher.ts';
+import { atATime } from '../../lib/map-limit.ts';
+import { Mutex } from '../../lib/mutex.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
+import { TtlCache } from '../../lib/ttl-cache.ts';
+import { readMemoryBytes } from '../../os/procfs.ts';
+import { type CommandFailure, resolveProgram } from '../command.ts';
+import { readAccounts } from '../isolation/accounts.ts';
+import { openIsolation } from '../isolation/open-isolation.ts';
+import { recoverClaims } from '../isolation/run-users.ts';
+import { type IsolationOptions, type LentUser, PLAIN } from '../isolation/types.ts';
+import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
+import { userSweep } from '../isolation/user-sweep.ts';
+import type { DiskWatch } from '../quota/disk-watch.ts';
+import { loadsCode } from '../warm/shims.ts';
+import { WarmPool } from '../warm/warm-pool.ts';
+import { CleanupRetry } from '../workspace/cleanup-retry.ts';
+import { clearSecrets } from '../workspace/secret-files.ts';
+import type { FunctionServices, WorkspaceServices } from '../workspace/step.ts';
+import { variablesOf } from '../workspace/variables.ts';
+import { findLeftovers, tagOf, workDirectoryOf } from '../workspace/work-directory.ts';
+import type { Driver } from './driver.ts';
+import { execute } from './execute.ts';
+import {
+  type Executor,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  usesBundle,
+} from './executor.ts';
+import { type NativeProcess, nativeDriver } from './native-driver.ts';
+import { killAttempt } from './reaper.ts';
+import { PipePool } from './spawn/pipe-pool.ts';
+import { spawnDriver } from './spawn/spawn-driver.ts';
+import { findLatchShell } from './spawn/start-latch.ts';
+
+export interface ProcessExecutorOptions {
+  /** Directory of the working directories; nothing else lives there. */
+  readonly directory: string;
+  /** The same, where programs run as another user without a sandbox, who must reach it. @default DIRECTORY */
+  readonly openDirectory?: string;
+  /** What no program may see in a sandbox. @default [] */
+  readonly hidden?: readonly string[];
+  /** Where programs are looked for, and their own PATH; when empty, the usual places. */
+  readonly searchPath: string;
+  /** LANG of programs. @default C.UTF-8 */
+  readonly lang?: string;
+  /** @default the daemon's own user, no limits, no sandbox */
+  readonly isolation?: IsolationOptions;
+}
+
+export interface ProcessExecutorDependencies {
+  /** Starts the programs. @default null: they are started from here */
+  readonly native?: NativeLauncher | null;
+  /** What runs keep on disk is watched by it. @default null: by nobody */
+  readonly disk?: DiskWatch | null;
+  /** Why nothing large may be written now; null: it may. @default it may */
+  readonly shortage?: () => string | null;
+  /** Called per run, because the blob store opens after the launcher exists. @default runs that need them fail */
+  readonly functions?: () => FunctionServices;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const SWEEPS_AT_A_TIME = 4;
+/** So long a program that was found, or not, is taken to be. */
+const FOUND_MS = 1000;
+
+/** What is found out at the start. */
+interface Ready extends WorkspaceServices {
+  readonly driver: Driver;
+}
+
+export class ProcessExecutor implements Executor {
+  readonly #options: ProcessExecutorOptions;
+  readonly #searchPath: string;
+  readonly #deps: ProcessExecutorDependencies;
+  readonly #pipes: PipePool;
+  readonly #leftovers: CleanupRetry;
+  /** Of names that are looked for in the search path. */
+  readonly #found: TtlCache<Promise<Outcome<string, CommandFailure>>>;
+  /** Null: without the launcher of the node nothing stands ready. */
+  readonly #warm: WarmPool | null = null;
+  #warmed = 0;
+  readonly #starts = { cold: 0, warm: 0 };
+  #swept: Promise<readonly number[]> | null = null;
+  #ready: Ready | null = null;
+
+  constructor(options: ProcessExecutorOptions, dependencies: ProcessExecutorDependencies) {
+    this.#options = options;
+    this.#searchPath = options.searchPath;
+    this.#deps = dependencies;
+    this.#pipes = new PipePool(join(options.directory, '.pipes'));
+    this.#leftovers = new CleanupRetry(dependencies);
+    this.#found = new TtlCache({ freshMs: FOUND_MS }, dependencies.clock);
+    if (dependencies.native == null) return;
+    const start = this.#warmUp.bind(this);
+    this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
+  }
+
+  /** What of runs that are over can't be removed, and why none can be started; null: nothing. */
+  get trouble(): string | null {
+    const { isolator = null } = this.#ready ?? {};
+    const troubles = [this.#leftovers.trouble, isolator?.trouble, isolator?.launcher?.trouble];
+    return troubles.filter((trouble) => trouble != null).join('; ') || null;
+  }
+
+  /** Programs that were started, and how many of them stood ready. */
+  get starts(): Readonly<Record<'cold' | 'warm', number>> {
+    return this.#starts;
+  }
+
+  /** Null before the start. */
+  get limitStatus(): LimitStatus | null {
+    return this.#ready?.isolator.limitStatus ?? null;
+  }
+
+  /** Where programs work, once that is known. */
+  get root(): string | null {
+    return this.#ready?.isolator.root ?? null;
+  }
+
+  /** See `Isolator`; before the start nothing is known, so it is feared. */
+  get speaksAsDaemon(): boolean {
+    return this.#ready?.isolator.speaksAsDaemon ?? true;
+  }
+
+  /** Whether a run that requests network access gets it. */
+  get allowsNetwork(): boolean {
+    return this.#ready?.isolator.allowsNetwork ?? false;
+  }
+
+  /** `root`, if runs are other users without a sandbox, who cannot reach the data directory. Otherwise null. */
+  get openRoot(): string | null {
+    return this.#ready?.isolator.isRootOpen === true ? this.root : null;
+  }
+
+  /** @throws IsolationError: the isolation that was asked for can't be had */
+  async start(): Promise<void> {
+    const { directory, openDirectory = directory, hidden = [], isolation = PLAIN } = this.#options;
+    const { clock, logger, native = null } = this.#deps;
+    await this.sweep();
+    const searchPath = this.#searchPath;
+    const place = { searchPath, directory, openDirectory, hidden, tag: tagOf(directory) };
+    const claimsDirectory = CLAIMS_DIRECTORY;
+    const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
+    await isolator.recoverUsers();
+    const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
+    const care = { isolator, disk: this.#deps.disk ?? null, clock, logger };
+    const driver =
+      isolator.launcher === null
+        ? spawnDriver({ ...care, pipes: this.#pipes, shell })
+        : nativeDriver(isolator.launcher, care);
+    this.#ready = {
+      ...{ isolator, driver, searchPath, clock, logger },
+      capabilities: driver.capabilities,
+      lang: this.#options.lang ?? 'C.UTF-8',
+      accounts: await readAccounts(),
+      diskLimitBytes: isolation.limits.fileBytes,
+      leftovers: this.#leftovers,
+      unpacking: new Mutex(),
+      shortage: this.#deps.shortage ?? (() => null),
+      functions: this.#deps.functions ?? noFunctions,
+      findProgram: (name) => this.#found.of(name, () => resolveProgram(name, searchPath, '/')),
+    };
+    for (const note of isolator.notes) logger.warn({}, note);
+    logger.info({ isolation: isolator.describe(null) }, 'programs are isolated');
+  }
+
+  /**
+   * Ends and removes what an earlier start of the daemon left, once, by itself or at the start. False when that was
+   * done before, or there was nothing.
+   */
+  async sweep(): Promise<boolean> {
+    const { directory, openDirectory = directory } = this.#options;
+    if (this.#swept !== null) {
+      await this.#swept;
+      return false;
+    }
+    const roots = [...new Set([directory, openDirectory])];
+    this.#swept = this.#recoverUsers().then(() =>
+      Promise.all(roots.map((root) => this.#sweepLeftovers(root))),
+    );
+    return (await this.#swept).some((count) => count > 0);
+  }
+
+  async stop(): Promise<void> {
+    await this.#warm?.stop();
+    this.#leftovers.stop();
+    await this.#pipes.stop();
+    if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
+    await this.#ready?.isolator[Symbol.asyncDispose]();
+    const { directory, openDirectory = directory } = this.#options;
+    // It lies among directories of others, and is empty by now.
+    if (openDirectory !== directory) await rmdir(openDirectory).catch(() => undefined);
+  }
+
+  /** That a task was deleted: nothing stands ready for it any more. */
+  forgetTask(taskId: string): void {
+    this.#warm?.forget(taskId);
+  }
+
+  async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
+    const lent = await this.#lendUser(runId, attempt);
+    if (lent.ok || this.#warm === null) return lent;
+    // A run goes before what only waits for one.
+    await this.#warm.yieldAll();
+    return this.#lendUser(runId, attempt);
+  }
+
+  async #lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
+    if (this.#ready === null) throw new Error('the launcher was not started');
+    const { isolator } = this.#ready;
+    try {
+      const lent = await isolator.lendUser(workDirectoryOf(isolator.root, runId, attempt));
+      return lent === null ? fail('all users of --run-uids are in use on this node') : succeed(lent);
+    } catch (error) {
+      return fail(`no user can be had: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  async launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+    const pool = mayBeWarm(order) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
+    const launched = (await pool?.launch(order, kill)) ?? (await this.#launch(order, kill));
+    if (!launched.ok) return launched;
+    this.#starts[launched.value.isWarm ? 'warm' : 'cold'] += 1;
+    pool?.refill(order);
+    return launched;
+  }
+
+  /** A process that stands ready for runs like this one; null when there can be none. */
+  async #warmUp(order: LaunchOrder, end: AbortSignal): Promise<NativeProcess | null> {
+    this.#warmed += 1;
+    const runId = `warm${this.#warmed}`;
+    const user = await this.#lendUser(runId, 1);
+    if (!user.ok) return null;
+    const own = { runId, attempt: 1, user: user.value, inputSize: 0, parameters: null, enter: null };
+    const { traceparent: _, ...untraced } = order;
+    const launched = await this.#launch({ ...untraced, ...own }, end, true);
+    const process = launched.ok && 'program' in launched.value ? launched.value : null;
+    const isGone = process === null ? Promise.resolve(false) : process.ended.then((ended) => ended?.isGone);
+    void isGone.then((gone) => user.value.release(gone));
+    return process;
+  }
+
+  async #launch(
+    order: LaunchOrder,
+    kill: AbortSignal,
+    isWarm = false,
+  ): Promise<Outcome<LaunchedProcess | NativeProcess, LaunchFailure>> {
+    if (this.#ready === null) throw new Error('the launcher was not started');
+    return execute({ order, kill, isWarm }, this.#ready.driver, this.#ready);
+  }
+
+  /** Before any directory: what lives of a user could stop all that removes its files. */
+  async #recoverUsers(): Promise<void> {
+    const { isolation = PLAIN, searchPath } = this.#options;
+    if (isolation.runAs === null || typeof isolation.runAs === 'string') return;
+    const claims = new UidClaims({ directory: CLAIMS_DIRECTORY, searchPath });
+    await recoverClaims(claims, { sweep: userSweep(this.#deps), logger: this.#deps.logger });
+  }
+
+  /** How many there were. */
+  async #sweepLeftovers(directory: string): Promise<number> {
+    const { logger } = this.#deps;
+    const root = await realpath(directory).catch(() => null);
+    if (root === null) return 0;
+    const left = await findLeftovers(root);
+    // There may be thousands, and each takes a look at all processes and a process to remove it.
+    await atATime(SWEEPS_AT_A_TIME, left, async (marks) => {
+      const { runId, attempt } = marks;
+      logger.info({ runId, attempt }, 'run left by a crash is swept');
+      await killAttempt(marks, this.#deps);
+    });
+    await atATime(SWEEPS_AT_A_TIME, left, ({ directory: each }) => this.#leftovers.remove(each));
+    await clearSecrets(root);
+    return left.length;
+  }
+}
+
+/** A pre-warmed process already has its sandbox, files and arguments, so it only serves runs that change none. */
+function mayBeWarm(order: LaunchOrder): boolean {
+  const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
+  if (warm === 0 || instrument != null || usesBundle(order)) return false;
+  const nodeOptions = order.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';
+  if (loadsCode(`${order.command} ${nodeOptions}`)) return false;
+  const hasFiles = [secrets, inputs, outputs].some((list) => list.length > 0);
+  return !hasFiles && args === undefined && network === undefined && graceMs === 0;
+}
+
+function noFunctions(): never {
+  throw new Error('this worker has no bundle cache or blob store');
+}

@@ -1,0 +1,218 @@
+/**
+ * One program from its start, behind a latch if need be, to the moment when nothing of it is left: where the launcher
+ * can't be had, by small programs that become the next one until the last is the program.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { constants } from 'node:os';
+import { basename } from 'node:path';
+import type { Readable } from 'node:stream';
+import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { readProcess } from '../../../os/procfs.ts';
+import { startProcess } from '../../../os/start-process.ts';
+import type { RunCgroup } from '../../isolation/run-cgroup.ts';
+import { recordRoot } from '../../workspace/work-directory.ts';
+import type { Driver, ProcessSpec } from '../driver.ts';
+import {
+  KILLED,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  type ProcessEnd,
+} from '../executor.ts';
+import { type CareDependencies, ProcessSupervisor } from '../supervisor.ts';
+import { Capture } from './capture.ts';
+import type { PipePool } from './pipe-pool.ts';
+import { type OutputPipe, openStreams, type ProgramStreams } from './program-streams.ts';
+import { latched, StartLatch } from './start-latch.ts';
+
+interface StartDependencies extends CareDependencies {
+  readonly pipes: PipePool;
+  /** Path of a shell that can wait as a latch. */
+  readonly shell: string;
+}
+
+interface Spawned {
+  readonly child: ChildProcess;
+  readonly pid: number;
+  readonly streams: ProgramStreams;
+  /** Its control group; null without one. */
+  readonly group: RunCgroup | null;
+  readonly latch: StartLatch | null;
+}
+
+type Exit = Pick<ProcessEnd, 'exitStatus' | 'signal' | 'executionTimeNs' | 'killed'>;
+
+export function spawnDriver(dependencies: Omit<StartDependencies, 'kill'>): Driver {
+  return { capabilities: new Set(), start: (spec, kill) => startProgram(spec, { ...dependencies, kill }) };
+}
+
+/** A failure leaves nothing running. Throws when descriptors, processes or memory run out. */
+async function startProgram(
+  prepared: ProcessSpec,
+  dependencies: StartDependencies,
+): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+  const { order } = prepared;
+  const { isolator, clock } = dependencies;
+  const preparedAtMs = clock.nowMs();
+  let startedAtMs = preparedAtMs;
+  let startedAtNs = process.hrtime.bigint();
+  const spawned = await spawnProgram(prepared, dependencies);
+  const { pid, latch } = spawned;
+  // In the same turn as the start, or its end may be missed.
+  const running = supervise(prepared, spawned, dependencies, () => startedAtNs);
+  if (latch !== null) {
+    const refused = await enter(order, spawned, dependencies.kill);
+    if (refused !== null) {
+      await latch.discard();
+      await running.ended;
+      return refused;
+    }
+    startedAtMs = clock.nowMs();
+    startedAtNs = process.hrtime.bigint();
+    latch.release();
+  }
+  const cpus = isolator.pins ? order.cpus : [];
+  const isolation = { ...isolator.describe(order.user, prepared.access), pinned: cpus.length > 0 };
+  return succeed({ pid, cpus, preparedAtMs, startedAtMs, isolation, ...running });
+}
+
+/** Behind a latch, when there is something to be done before the program's first instruction. */
+async function spawnProgram(
+  { order, directory, program, environment, access, input }: ProcessSpec,
+  { isolator, pipes, shell }: StartDependencies,
+): Promise<Spawned> {
+  const words = await isolator.wrap(order.user, order.cpus, directory, program, access);
+  const group = isolator.createGroup(basename(directory), order);
+  const held = group !== null || order.enter != null;
+  const [file, ...args] = held ? latched(shell, words) : words;
+  let streams: ProgramStreams | null = null;
+  try {
+    streams = await openStreams(pipes, {
+      inputPath: `${directory}.in`,
+      input,
+      owner: isolator.ownerOf(order.user),
+      latched: held,
+      filterFd: isolator.openFilter(),
+    });
+    const stdio = [...streams.stdio];
+    // In a session and process group of its own.
+    const options = { cwd: access.cwd ?? directory, env: environment, detached: true, stdio };
+    const started = await startProcess(() => spawn(file, args, options));
+    if (!started.ok) throw started.error;
+    const child = started.value;
+    streams.handOver();
+    return { child, pid: child.pid, streams, group, latch: held ? new StartLatch(child) : null };
+  } catch (error) {
+    streams?.discard();
+    await group?.remove();
+    throw error;
+  }
+}
+
+/** Null once the process is where it belongs, or why it must not go on. */
+async function enter(
+  order: LaunchOrder,
+  { pid, group }: Spawned,
+  kill: AbortSignal,
+): Promise<Outcome<never, LaunchFailure> | null> {
+  try {
+    group?.enter(pid);
+    await order.enter?.(pid);
+    return kill.aborted ? fail(KILLED) : null;
+  } catch (error) {
+    if (kill.aborted) return fail(KILLED);
+    const reason = error instanceof Error ? error.message : String(error);
+    return notStarted(`the program could not be put into its partition or control group: ${reason}`);
+  }
+}
+
+function supervise(
+  spec: ProcessSpec,
+  { child, pid, streams, group }: Spawned,
+  dependencies: StartDependencies,
+  startedAtNs: () => bigint,
+): Pick<LaunchedProcess, 'output' | 'ended'> {
+  const { isolator, clock, logger } = dependencies;
+  const { order, directory } = spec;
+  const { runId, outputLimitBytes } = order;
+  const captureOf = (pipe: OutputPipe | null, made: Readable | null): Capture =>
+    pipe === null
+      ? new Capture(made, outputLimitBytes)
+      : new Capture(pipe.reader, outputLimitBytes, pipe.readFd);
+  const stdout = captureOf(streams.stdout, child.stdout);
+  const stderr = captureOf(streams.stderr, child.stderr);
+  const root = { pid, startTicks: readProcess(pid)?.startTicks ?? 0 };
+  // Only needed if this daemon crashes, so nothing waits for it but the removal.
+  const recorded = recordRoot(directory, root).catch((error: unknown) => {
+    logger.warn({ err: error, runId }, 'process of a run could not be recorded');
+  });
+  const care = new ProcessSupervisor({ ...spec, pid, group }, dependencies);
+  const sweep = () => care.sweep(root);
+  let killing: Promise<unknown> = Promise.resolve();
+  const exited = watchExit(child, care.kills, startedAtNs, isolator.sandboxed, () => {
+    killing = sweep();
+  });
+  const conclude = async (): Promise<ProcessEnd> => {
+    const exit = await exited;
+    // Both must be over: a sweep that goes on would kill a later start of the same attempt.
+    await Promise.all([sweep(), killing]);
+    const { outOfMemoryAtBytes } = care;
+    const [out, err] = await Promise.all([
+      stdout.drain(clock),
+      stderr.drain(clock),
+      recorded.then(() => care.end({ isRemoved: false, wasStopped: exit.killed })),
+    ]);
+    return {
+      ...exit,
+      stdout: out,
+      stderr: err,
+      outOfMemoryAtBytes,
+      overDisk: care.overDisk,
+      isGone: false,
+      usage: null,
+    };
+  };
+  return {
+    output: (stream, offset) => (stream === 'stdout' ? stdout : stderr).from(offset),
+    ended: conclude(),
+  };
+}
+
+/**
+ * Resolves as soon as the program itself has ended, whoever still holds its pipes.
+ * @param startedAtNs asked for at the end: a latch may hold the program up
+ */
+function watchExit(
+  child: ChildProcess,
+  kill: AbortSignal,
+  startedAtNs: () => bigint,
+  sandboxed: boolean,
+  sweep: () => void,
+): Promise<Exit> {
+  let killed = false;
+  const onKill = () => {
+    killed = true;
+    sweep();
+  };
+  return new Promise((resolve) => {
+    child.once('exit', (code, signal) => {
+      const executionTimeNs = Number(process.hrtime.bigint() - startedAtNs());
+      kill.removeEventListener('abort', onKill);
+      resolve({ ...readExit(code, signal, sandboxed), executionTimeNs, killed });
+    });
+    kill.addEventListener('abort', onKill, { once: true });
+    if (kill.aborted) onKill();
+  });
+}
+
+/** Bubblewrap tells a signal as a shell does; a program that itself ends with such a status says the same. */
+function readExit(
+  code: number | null,
+  signal: NodeJS.Signals | null,
+  sandboxed: boolean,
+): Pick<Exit, 'exitStatus' | 'signal'> {
+  if (code === null) return { exitStatus: 128 + (signal === null ? 0 : constants.signals[signal]), signal };
+  const told = Object.entries(constants.signals).find(([, number]) => sandboxed && number === code - 128);
+  return { exitStatus: code, signal: told?.[0] ?? null };
+}

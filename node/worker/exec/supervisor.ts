@@ -1,0 +1,111 @@
+/** What is done beside a program, however it was started: who may end it, and what goes when it is over. */
+import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Isolator } from '../isolation/isolator.ts';
+import type { RunCgroup } from '../isolation/run-cgroup.ts';
+import type { DiskWatch } from '../quota/disk-watch.ts';
+import type { ProcessExit, ProcessSpec } from './driver.ts';
+import { type AttemptMarks, killAttempt } from './reaper.ts';
+
+export interface CaredProgram extends ProcessSpec {
+  readonly pid: number;
+  /** Its control group; null without one. */
+  readonly group: RunCgroup | null;
+  /** Whether it is pre-warmed and has no run yet. */
+  readonly isIdle?: () => boolean;
+}
+
+export interface CareDependencies {
+  readonly isolator: Isolator;
+  readonly kill: AbortSignal;
+  /** Null: what it keeps on disk isn't watched. */
+  readonly disk: DiskWatch | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class ProcessSupervisor {
+  /** Aborts when the program is to end, on request or because it exceeds a disk or memory limit. */
+  readonly kills: AbortSignal;
+  readonly #program: CaredProgram;
+  readonly #deps: CareDependencies;
+  readonly #unwatch: (() => void) | undefined;
+  readonly #unwatchMemory: (() => void) | undefined;
+  readonly #memoryLimitBytes: number | null;
+  #isOverMemory = false;
+  #overDisk: string | null = null;
+
+  constructor(program: CaredProgram, dependencies: CareDependencies) {
+    this.#program = program;
+    this.#deps = dependencies;
+    const { order, directory, bytes, allowance, pid, group } = program;
+    const { disk, isolator, kill } = dependencies;
+    const full = new AbortController();
+    this.kills = AbortSignal.any([kill, full.signal]);
+    const uid = order.user.own ? order.user.user.uid : null;
+    this.#memoryLimitBytes = isolator.memoryLimitBytes(order.memoryBytes);
+    if (group === null && this.#memoryLimitBytes !== null) {
+      this.#unwatchMemory = isolator.memoryWatch.watch({
+        name: directory,
+        pid,
+        uid,
+        hasSubreaper: isolator.launcher !== null,
+        limitBytes: this.#memoryLimitBytes,
+        onExceeded: () => {
+          this.#isOverMemory = true;
+          full.abort();
+        },
+      });
+    }
+    this.#unwatch = disk?.watch({
+      directory,
+      pid,
+      uid,
+      reachesShared: !isolator.sandboxed,
+      readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
+      startBytes: bytes,
+      allowance,
+      isIdle: program.isIdle,
+      end: (why) => {
+        this.#overDisk = why;
+        full.abort();
+      },
+    });
+  }
+
+  /** Why it was ended for what it kept on disk; null: it wasn't. */
+  get overDisk(): string | null {
+    return this.#overDisk;
+  }
+
+  /** The memory limit for which it was killed; null: it was not. */
+  get outOfMemoryAtBytes(): number | null {
+    return this.#isOverMemory || this.#program.group?.wasOutOfMemory() ? this.#memoryLimitBytes : null;
+  }
+
+  /**
+   * Looks for what is alive of it, and kills that. Never rejects: nobody hears of the first before the program ends, and
+   * what it fails at the last tries again.
+   */
+  async sweep(root: AttemptMarks['root']): Promise<void> {
+    const { order, directory, group } = this.#program;
+    const { runId, attempt } = order;
+    const { clock, logger } = this.#deps;
+    const user = order.user.own ? order.user.user : null;
+    try {
+      await group?.kill();
+      // Also after the group: a program of the daemon's own user may have left it.
+      await killAttempt({ runId, attempt, directory, root, user }, { clock, logger });
+    } catch (error) {
+      logger.error({ err: error, runId }, 'processes of a run could not be looked for or killed');
+    }
+  }
+
+  /** Removes what belonged to it, once nothing of it is alive. Whether its directory is out of the way. */
+  async end(exit: ProcessExit): Promise<boolean> {
+    const { group, onExit } = this.#program;
+    this.#unwatchMemory?.();
+    const [isAway] = await Promise.all([onExit(exit), group?.remove()]);
+    this.#unwatch?.();
+    return isAway;
+  }
+}

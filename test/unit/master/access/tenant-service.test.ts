@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TenantService } from '../../../../node/master/access/tenant-service.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
+import { memberOf, peerId } from '../../../builders/nouns.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const NODE = peerId('n');
+
+function setUp() {
+  const { tables, apply } = tablesWithTask();
+  apply({ type: 'member-put', member: memberOf(NODE) });
+  const service = new TenantService({
+    board: { get: () => undefined },
+    tables,
+    scheduler: { has: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
+    propose: async (command) => succeed(apply(command)),
+    clock: new FakeClock(),
+  });
+  return { tables, apply, service };
+}
+const LIKE = { weight: 2, limits: NO_LIMITS };
+
+test('tenants are listed with what they have, the default one also where nobody made it', async () => {
+  const { service, apply } = setUp();
+  assert.ok((await service.put('acme', LIKE)).ok);
+  assert.ok((await service.put('acme.web', LIKE)).ok);
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme.web', size: 70 } });
+  assert.deepEqual(
+    service.list().map(({ tenant, storedBytes, queued }) => [tenant.name, storedBytes, queued]),
+    [
+      ['default', TASK.size, 3],
+      ['acme', 70, 3],
+      ['acme.web', 70, 3],
+    ],
+  );
+});
+
+test('a part needs its whole', async () => {
+  const orphan = await setUp().service.put('acme.web', LIKE);
+  assert.ok(!orphan.ok && /acme.web is a part of acme, which is no tenant/.test(orphan.error.message));
+});
+
+test('a change keeps when it was made; one that is in use is not deleted', async () => {
+  const { service, tables, apply } = setUp();
+  await service.put('acme', LIKE);
+  const made = tables.tenants.get('acme')?.createdAtMs;
+  await service.put('acme', { ...LIKE, weight: 9 });
+  assert.deepEqual([tables.tenants.get('acme')?.createdAtMs, tables.tenants.get('acme')?.weight], [made, 9]);
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme' } });
+  const refused = await service.delete('acme');
+  assert.ok(!refused.ok && refused.error.code === 'CONFLICT');
+  apply({ type: 'task-delete', taskId: 't' });
+  assert.ok((await service.delete('acme')).ok);
+  const unknown = await service.delete('acme');
+  assert.ok(!unknown.ok && unknown.error.code === 'NOT_FOUND');
+});

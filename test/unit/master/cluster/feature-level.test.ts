@@ -1,0 +1,120 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { LevelRaiser, requireFeature } from '../../../../node/master/cluster/feature-level.ts';
+import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { LevelGuard } from '../../../../node/membership/level-guard.ts';
+import { decodeRows } from '../../../../node/state/image.ts';
+import { Tables } from '../../../../node/state/tables.ts';
+import type { Command } from '../../../../protocols/schema/command.ts';
+import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { silentLogger as logger } from '../../../support/silent-logger.ts';
+import { tablesWithTask } from '../../state/fixtures.ts';
+
+function setUp(...names: string[]) {
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock();
+  const board = new CapacityBoard({ clock, logger });
+  for (const name of names) apply({ type: 'member-put', member: memberOf(peerId(name), { name }) });
+  const proposed: Command[] = [];
+  const propose = async (command: Command) => {
+    proposed.push(command);
+    return succeed(apply(command));
+  };
+  const raiser = new LevelRaiser({ self: peerId('a'), tables, board, propose, clock, logger });
+  let sequence = 0;
+  const hear = (name: string, featureLevel?: number) =>
+    board.hear(noticeOf(peerId(name), { sequence: ++sequence, ...(featureLevel && { featureLevel }) }));
+  const pass = async (ms: number): Promise<void> => {
+    clock.advance(ms);
+    await setImmediate();
+  };
+  const raise = (level: number, checked = names) =>
+    apply({ type: 'feature-level', level, members: checked.map(peerId) });
+  return { tables, board, raiser, proposed, hear, pass, raise };
+}
+
+function copy(from: Tables, to: Tables): void {
+  const restoration = to.restore();
+  for (const chunk of from.snapshot()) restoration.take(chunk);
+  restoration.finish();
+}
+
+test('a founder proposes its own level without waiting for gossip', () => {
+  const { raiser, tables } = setUp();
+  raiser.start();
+  assert.equal(tables.featureLevel, SUPPORTED_LEVEL);
+});
+
+test('the level rises only when every member has recently advertised it', async () => {
+  const { raiser, tables, proposed, hear, pass } = setUp('a', 'b', 'c');
+  raiser.start();
+  hear('b', 2);
+  await pass(1_000);
+  assert.equal(proposed.length, 0, 'c is unknown');
+  hear('c');
+  await pass(60_000);
+  assert.equal(proposed.length, 0, 'c is at level 1');
+  hear('c', 3);
+  await pass(1_000);
+  assert.equal(proposed.length, 0, 'b is silent');
+  hear('b', 2);
+  await pass(1_000);
+  await pass(1_000);
+  assert.deepEqual([tables.featureLevel, proposed.length], [2, 1]);
+});
+
+test('a raise is stale if it overlooks a member or would lower the level', () => {
+  const { tables, raise } = setUp('a', 'b');
+  const before = tables.fingerprint();
+  assert.deepEqual(raise(2, ['a']), { ok: false, code: 'STALE' });
+  assert.equal(tables.fingerprint(), before);
+  assert.ok(raise(2).ok);
+  assert.notEqual(tables.fingerprint(), before);
+  assert.deepEqual([raise(1).ok, tables.featureLevel], [false, 2]);
+});
+
+test('a snapshot holds the level only above level 1', () => {
+  const { tables, raise } = setUp('a');
+  assert.ok([...tables.snapshot()].flatMap(decodeRows).every(({ type }) => type !== 'feature-level'));
+  raise(2);
+  const restored = new Tables();
+  copy(tables, restored);
+  assert.deepEqual([restored.featureLevel, restored.fingerprint()], [2, tables.fingerprint()]);
+  restored.reset();
+  assert.equal(restored.featureLevel, 1);
+});
+
+test('a rejection names the members to upgrade, and a committed level needs no gossip', () => {
+  const cluster = setUp('a', 'b', 'c');
+  cluster.hear('a', 2);
+  cluster.hear('b');
+  const answer = requireFeature('functions', cluster);
+  assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
+  assert.match(answer.error.message, /need feature level 2.*: b \(level 1\), c \(unreachable\)$/);
+  cluster.raise(2);
+  assert.ok(requireFeature('functions', cluster).ok);
+});
+
+test('the guard records the level, isolates outdated peers and stops an outdated node', () => {
+  const { tables, board, hear, raise } = setUp('a', 'b');
+  const recorded: number[] = [];
+  const errors: Error[] = [];
+  const store = { requireFeatureLevel: async (level: number) => void recorded.push(level) };
+  const guard = new LevelGuard({ tables, board, store, onFatal: (error) => errors.push(error) });
+  const treatment = () => [guard.isOutdated(peerId('b')), guard.screen(noticeOf(peerId('b'))).takesRuns];
+  hear('b');
+  assert.deepEqual(treatment(), [false, true]);
+  raise(2);
+  assert.deepEqual(treatment(), [true, false]);
+  hear('b', 2);
+  assert.deepEqual([guard.isOutdated(peerId('b')), recorded, errors.length], [false, [2], 0]);
+  const newer = setUp();
+  newer.raise(SUPPORTED_LEVEL + 1);
+  copy(newer.tables, tables);
+  assert.deepEqual(recorded, [2, SUPPORTED_LEVEL + 1]);
+  assert.match(String(errors[0]), /upgrade fsched/);
+});

@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import type { ConsensusStatus, NodeId } from '../../../../node/consensus/types.ts';
+import { LeaderTransfer } from '../../../../node/master/cluster/leader-transfer.ts';
+import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { fail } from '../../../../protocols/schema/outcome.ts';
+import { memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { tablesWithTask } from '../../state/fixtures.ts';
+
+const [A, B, C, L] = ['a', 'b', 'c', 'l'].map(peerId) as [string, string, string, string];
+
+/** A leads B and C; C has more of the log, and L has no vote. */
+function setUp() {
+  const clock = new FakeClock();
+  const { tables, apply } = tablesWithTask();
+  for (const id of [A, B, C, L]) apply({ type: 'member-put', member: memberOf(id) });
+  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const peer = (matchIndex: number, active = true) => ({
+    matchIndex,
+    nextIndex: matchIndex + 1,
+    active,
+    caughtUp: true,
+  });
+  const progress = new Map([
+    [B, peer(8)],
+    [C, peer(9)],
+    [L, peer(9)],
+  ]);
+  const status: ConsensusStatus = {
+    ...emptyStatus(A),
+    ...{ role: 'leader', leader: A, ready: true, lastIndex: 9, progress },
+    configuration: { voters: [A, B, C], learners: [L] },
+  };
+  const asked: NodeId[] = [];
+  const transfer = async (to: NodeId = '') => {
+    asked.push(to);
+    return fail({ code: 'TIMED_OUT' } as const);
+  };
+  const consensus = { status: () => status, transfer };
+  const succession = new LeaderTransfer({ consensus, tables, board, clock, logger: silentLogger });
+  const drain = (id: string, drained = true) => apply({ type: 'member-drain', id, drained, atMs: 1 });
+  return { clock, board, succession, asked, drain, progress, peer };
+}
+
+test('a drained master hands over to a voter that is not drained, and tries ever more seldom', async () => {
+  const { clock, succession, asked, drain } = setUp();
+  succession.start();
+  await clock.pass(1_000);
+  assert.deepEqual(asked, []);
+  drain(A);
+  drain(C);
+  await clock.pass(500);
+  assert.deepEqual(asked, [B]);
+  await clock.pass(60_000);
+  assert.ok(asked.length > 3 && asked.length < 10, String(asked.length));
+  asked.length = 0;
+  drain(B);
+  await clock.pass(120_000);
+  assert.deepEqual(asked, [], 'somebody has to lead');
+  succession.stop();
+});
+
+test('leadership goes to who is asked for, or to who has most of the log and stays', async () => {
+  const { board, succession, asked, progress, peer } = setUp();
+  const begin = async (to: string | null): Promise<string> => {
+    const answer = succession.begin(to);
+    await settled();
+    return answer.ok ? answer.value.id : answer.error.code;
+  };
+  assert.equal(await begin(null), C);
+  board.hear({ ...noticeOf(C), takesRuns: false });
+  assert.equal(await begin(null), B);
+  assert.equal(await begin(C), C);
+  assert.deepEqual(asked, [C, B, C]);
+  progress.set(B, peer(8, false));
+  for (const wrong of [A, B, L]) assert.equal(await begin(wrong), 'CONFLICT');
+  assert.equal(await begin('somebody'), 'NOT_FOUND');
+  assert.equal(asked.length, 3);
+});

@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deleteTask } from '../../../../node/master/functions/delete-task.ts';
+import type { Propose } from '../../../../node/master/propose.ts';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../../protocols/schema/run.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+function setUp(runs: number) {
+  const { tables, apply } = tablesWithTask();
+  const start = (id: string): void => {
+    apply({ type: 'run-create', spec: spec(id), assignment: null });
+  };
+  for (let index = 0; index < runs; index++) start(`r${index}`);
+  const state = { onPropose: () => {}, together: 0, mostTogether: 0 };
+  const propose: Propose = async (command) => {
+    state.onPropose();
+    return succeed(apply(command));
+  };
+  const cancel = async (runId: string): Promise<Answer<Run>> => {
+    state.mostTogether = Math.max(state.mostTogether, ++state.together);
+    await null;
+    state.together -= 1;
+    const { ok } = apply({ type: 'run-cancel', runId, atMs: 5 });
+    const run = tables.run(runId);
+    return ok && run ? succeed(run) : fail({ code: 'CONFLICT', message: 'it is over' });
+  };
+  const remove = async (force: boolean, over: { readonly cancel?: typeof cancel } = {}) => {
+    const answer = await deleteTask(
+      { id: TASK.id, force },
+      { tables, propose, cancel, clock: new FakeClock(), ...over },
+    );
+    return answer.ok ? answer.value.cancelledRuns.length : answer.error;
+  };
+  return { tables, apply, start, state, remove };
+}
+
+test('a task that nobody runs is deleted once', async () => {
+  const { remove, tables } = setUp(0);
+  assert.equal(await remove(false), 0);
+  assert.equal(tables.task(TASK.id), undefined);
+  const message = 'there is no task "task-1"; GET /tasks lists them';
+  assert.deepEqual(await remove(true), { code: 'NOT_FOUND', message });
+});
+
+test('runs that wait keep it, and the refusal says what to do', async () => {
+  const { remove, tables } = setUp(2);
+  const message =
+    '2 runs of task task-1 wait or run; wait until they are over, or cancel them with it (force=true, --force)';
+  assert.deepEqual(await remove(false), { code: 'CONFLICT', message });
+  assert.equal(tables.activeRuns().length, 2);
+});
+
+test('by force they are cancelled first, some at a time, and those that come meanwhile', async () => {
+  const { remove, tables, start, state } = setUp(150);
+  let late = 0;
+  state.onPropose = () => {
+    if (late < 2) start(`late${late++}`);
+  };
+  assert.equal(await remove(true), 152);
+  assert.equal(state.mostTogether, 64);
+  assert.equal(tables.task(TASK.id), undefined);
+  assert.ok([...tables.runs()].every((run) => run.state === 'cancelled'));
+});
+
+test('one that ended by itself meanwhile is no hindrance', async () => {
+  const { remove, apply } = setUp(1);
+  const cancel = async () => {
+    apply({ type: 'run-assign', runId: 'r0', assignment: assignment() });
+    apply(finish('r0'));
+    return fail({ code: 'CONFLICT', message: 'it is over' } as const);
+  };
+  assert.equal(await remove(true, { cancel }), 0);
+});
+
+test('it gives up against somebody who starts runs without end, and where nothing can be committed', async () => {
+  const { remove, start, state, tables } = setUp(0);
+  let late = 0;
+  state.onPropose = () => start(`late${late++}`);
+  const refused = await remove(true);
+  assert.ok(typeof refused === 'object' && refused.code === 'CONFLICT');
+  assert.match(refused.message, /^1 runs of task task-1 wait or run; more were started/);
+  const cancel = async () => fail({ code: 'NO_MASTER', message: 'try again', retryAfterSeconds: 1 } as const);
+  const lost = await remove(true, { cancel });
+  assert.ok(typeof lost === 'object' && lost.code === 'NO_MASTER');
+  assert.ok(tables.task(TASK.id));
+});

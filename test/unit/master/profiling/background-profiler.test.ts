@@ -1,0 +1,274 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { BackgroundProfiler } from '../../../../node/master/profiling/background-profiler.ts';
+import { nextToProfile } from '../../../../node/master/profiling/profiling-plan.ts';
+import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { offersOf } from '../../../../node/scheduler/capacity/offers.ts';
+import { RunWatch } from '../../../../node/service/run-watch.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Run, RunResult, RunSpec } from '../../../../protocols/schema/run.ts';
+import type { Profile } from '../../../../protocols/schema/task.ts';
+import { memberOf, noticeOf, peerId, resultOf } from '../../../builders/nouns.ts';
+import { CurveFitHost } from '../../../support/curve-fit-host.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const [A, B] = [peerId('a'), peerId('b')];
+const PROFILE: Profile = {
+  ...{ taskId: TASK.id, inputSize: 100, command: 'python3', profiler: 'cachegrind', note: null },
+  ...{ ways: 16, wayBytes: 1 << 20, cpuModel: 'test', node: A, measuredAtMs: 1 },
+  points: [{ ways: 16, seconds: [1] }],
+};
+
+/** A master's background profiler over real tables; runs of its benchmarks last until `work` ends them. */
+function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock();
+  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const lines: string[] = [];
+  let sequence = 0;
+  /** Node A can simulate, B can't. */
+  const hear = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
+    sequence += 1;
+    const profilers = node === A ? ['cachegrind', 'wallclock'] : ['wallclock'];
+    board.hear(noticeOf(node, { sequence, profilers, ...changes }));
+  };
+  for (const id of [A, B]) {
+    apply({ type: 'member-put', member: memberOf(id) });
+    hear({}, id);
+  }
+  apply({ type: 'profile-put', profile: PROFILE });
+  let count = 0;
+  const watch = new RunWatch({ tables, clock });
+  const state = { isReachable: true };
+  const create = (): BackgroundProfiler =>
+    new BackgroundProfiler(
+      { backgroundProfiling, timeLimitMs: 60_000 },
+      {
+        tables,
+        board,
+        clock,
+        domains: () => offersOf(board.fresh(60_000), [tables.lent]),
+        shelf: { open: async () => null },
+        runs: {
+          measure: async ({ command, inputSize }, { pinnedTo, ...plan }) => {
+            count += 1;
+            const id = `b${count}`;
+            const asked = spec(id, { command, inputSize, pinnedTo, ...plan, purpose: 'benchmark' });
+            const at = assignment({ ...pinnedTo, ways: 1 });
+            apply({ type: 'run-create', spec: asked, assignment: at });
+            return succeed(tables.run(id) as Run);
+          },
+        },
+        finished: (id, signal) => watch.finished(id, signal),
+        cancel: async (runId) => {
+          if (!state.isReachable) return fail({ code: 'NO_MASTER', message: '' });
+          apply({ type: 'run-cancel', runId, atMs: 3_000 });
+          return succeed(tables.run(runId) as Run);
+        },
+        propose: async (command) => succeed(apply(command)),
+        predictor: new CurveFitHost(),
+        random: { id: () => `id${count}` },
+        logger: { ...silentLogger, info: (_fields, message) => void lines.push(message) },
+      },
+    );
+  const profiler = create();
+  profiler.start();
+
+  /** A run of a user that is over, or with `assigned` null one that waits. */
+  const run = (id: string, changes: Partial<RunSpec>, assigned: 'a node' | null = 'a node'): void => {
+    apply({ type: 'run-create', spec: spec(id, changes), assignment: assigned && assignment({ node: B }) });
+    if (assigned) apply(finish(id));
+  };
+  const benchmarks = (): readonly Run[] =>
+    [...tables.runs()].filter(({ spec: { purpose } }) => purpose === 'benchmark');
+  const pass = async (): Promise<void> => {
+    clock.advance(15_000);
+    for (const id of [A, B]) hear({}, id);
+    await settled();
+  };
+  /** Ends the runs of benchmarks, one after the other, until none comes any more. */
+  const work = async (how: Partial<ReturnType<typeof finish>> = {}): Promise<void> => {
+    for (;;) {
+      await settled();
+      const next = benchmarks().find(({ state }) => state === 'assigned');
+      if (next === undefined) return;
+      const curve = Array.from({ length: 16 }, (_, i) => ({ ways: i + 1, seconds: 1, llMisses: 1 }));
+      const measurement = { seconds: 1, counts: null, processes: null, curve };
+      apply({ ...finish(next.spec.id, 1, 1, { measurement: next.spec.measure && measurement }), ...how });
+    }
+  };
+  const sizes = (): readonly number[] => benchmarks().map((each) => each.spec.inputSize);
+  const states = (): readonly string[] => benchmarks().map((each) => each.state);
+  return { tables, apply, board, hear, run, pass, work, sizes, states, lines, profiler, create, state };
+}
+
+describe('which size is worth a profile', () => {
+  const done = (changes: Partial<RunSpec> = {}, result: Partial<RunResult> = {}): Run => ({
+    ...{ spec: spec('r', { inputSize: 1000, ...changes }), state: 'succeeded', error: null },
+    ...{ assignment: null, attempts: 1, startedAtMs: 1, finishedAtMs: 2, result: resultOf(result) },
+  });
+  const next = (
+    runs: readonly Run[],
+    profiles: readonly Profile[] = [PROFILE],
+    failed = 0,
+  ): number | null => {
+    const known = {
+      profiles: () => profiles,
+      hasFailed: ({ inputSize }: { inputSize: number }) => inputSize === failed,
+    };
+    return nextToProfile(runs, known)?.inputSize ?? null;
+  };
+
+  test('that of the latest run beyond four times each that is known, in either direction', () => {
+    assert.equal(next([done({ inputSize: 500 }), done({ inputSize: 401 }), done({ inputSize: 400 })]), 401);
+    assert.equal(next([done({ inputSize: 24 }), done({ inputSize: 25 })]), 24);
+    assert.equal(next([done({ inputSize: 401 })], [PROFILE, { ...PROFILE, inputSize: 1600 }]), null);
+    assert.equal(next([done({ inputSize: 401 })], [PROFILE, { ...PROFILE, inputSize: 1700 }]), 401);
+    assert.equal(next([done({ inputSize: 500 }), done({ inputSize: 401 })], [PROFILE], 401), 500);
+  });
+
+  test('of a program that somebody measured by more than time', () => {
+    const by = (profiler: Profile['profiler'], command = 'python3') => [{ ...PROFILE, profiler, command }];
+    assert.equal(next([done()], []), null);
+    assert.equal(next([done()], by('wallclock')), null);
+    assert.equal(next([done()], by('resctrl')), 1000);
+    assert.equal(next([done()], by('cachegrind', 'python2')), null);
+    // Cachegrind would measure its compiler, unless somebody wanted that.
+    assert.equal(next([done({ command: 'node' })], by('resctrl', 'node')), null);
+    assert.equal(next([done({ command: 'node' })], by('cachegrind', 'node')), 1000);
+  });
+
+  test('of a run that a benchmark can repeat soon: it succeeded, was quick, and was told its size only', () => {
+    const of = (text: string) => ({ parameters: text });
+    assert.equal(next([done(of('{"input_size":1000}'))]), 1000);
+    assert.equal(next([done(of('{"input_size":1000,"seed":1}'))]), null);
+    assert.equal(next([done({ secrets: [{ name: 'KEY', size: 1, sealed: null }] })]), null);
+    assert.equal(next([done({}, { executionTimeNs: 5e9 })]), 1000);
+    assert.equal(next([done({}, { executionTimeNs: 5.1e9 })]), null);
+    assert.equal(next([done({ purpose: 'benchmark' })]), null);
+    assert.equal(next([{ ...done(), state: 'failed' }]), null);
+  });
+});
+
+describe('a master with nothing else to do', () => {
+  test('profiles a size that a run came with, and says so in a line', async () => {
+    const { run, pass, work, sizes, tables, lines } = setUp();
+    run('r1', { inputSize: 1000 });
+    await pass();
+    await work();
+    assert.deepEqual(sizes(), [1000, 1000, 500, 500]);
+    assert.deepEqual(
+      tables.profiles(TASK.id).map(({ inputSize }) => inputSize),
+      [100, 1000, 500],
+    );
+    await pass();
+    await work();
+    assert.equal(sizes().length, 4, 'now it is known');
+    assert.deepEqual(lines, ['profiled in the background']);
+  });
+
+  test('does nothing of that unless it is told to', async () => {
+    const { run, pass, sizes } = setUp('off');
+    run('r1', { inputSize: 1000 });
+    await pass();
+    assert.deepEqual(sizes(), []);
+  });
+
+  test('takes one size at a time', async () => {
+    const { run, pass, work, sizes } = setUp();
+    run('r1', { inputSize: 1000 });
+    run('r2', { inputSize: 9000 });
+    await pass();
+    await pass();
+    assert.deepEqual(sizes(), [9000]);
+    await work();
+    await pass();
+    assert.equal(sizes().at(-1), 1000);
+  });
+
+  test('waits while a run waits, or where it can simulate there is no room', async () => {
+    const { run, pass, hear, apply, sizes } = setUp();
+    run('r1', { inputSize: 1000 });
+    run('r2', {}, null);
+    await pass();
+    assert.deepEqual(sizes(), []);
+    // Both CPUs of node A are taken; B has room, and no valgrind.
+    apply({ type: 'run-assign', runId: 'r2', assignment: assignment({ node: A }) });
+    apply({ type: 'run-create', spec: spec('r3'), assignment: assignment({ node: A }) });
+    await pass();
+    assert.deepEqual(sizes(), []);
+    apply(finish('r3'));
+    hear({ takesRuns: false });
+    await pass();
+    assert.deepEqual(sizes(), []);
+    await pass();
+    assert.deepEqual(sizes(), [1000]);
+  });
+});
+
+describe('a background profile is given up', () => {
+  test('as soon as a run has to wait; there is another try when none does', async () => {
+    const { run, pass, work, apply, states, sizes, lines } = setUp();
+    run('r1', { inputSize: 1000 });
+    await pass();
+    run('r2', {}, 'a node');
+    await settled();
+    assert.deepEqual(states(), ['assigned'], 'a run that finds a place is not delayed');
+    run('r3', {}, null);
+    await settled();
+    assert.deepEqual(states(), ['cancelled']);
+    await pass();
+    assert.equal(sizes().length, 1);
+    apply({ type: 'run-cancel', runId: 'r3', atMs: 3_000 });
+    await pass();
+    await work();
+    assert.deepEqual(lines, ['profiled in the background']);
+  });
+
+  test('when its node is drained or stops, which waits for its runs', async () => {
+    const { run, pass, hear, states } = setUp();
+    run('r1', { inputSize: 1000 });
+    await pass();
+    hear({ takesRuns: false }, B);
+    await settled();
+    assert.deepEqual(states(), ['assigned'], 'another node is none of its business');
+    hear({ takesRuns: false });
+    await settled();
+    assert.deepEqual(states(), ['cancelled']);
+  });
+
+  test('for ever when it fails', async () => {
+    const { run, pass, work, sizes, lines } = setUp();
+    run('r1', { inputSize: 1000 });
+    await pass();
+    await work({ state: 'failed', error: 'no' });
+    assert.deepEqual([sizes(), lines], [[1000], ['background profiling failed']]);
+    run('r2', { inputSize: 1000 });
+    await pass();
+    assert.deepEqual(sizes(), [1000]);
+    run('r3', { inputSize: 1001 });
+    await pass();
+    assert.deepEqual(sizes(), [1000, 1001]);
+  });
+
+  test('with its master; what one that is lost left is ended by the next, whatever that is told', async () => {
+    const { run, pass, apply, states, profiler, create, state } = setUp();
+    run('r1', { inputSize: 1000 });
+    await pass();
+    apply({
+      type: 'run-create',
+      spec: spec('asked', { purpose: 'benchmark', idempotencyKey: null }),
+      assignment: assignment(),
+    });
+    state.isReachable = false;
+    profiler.stop();
+    await settled();
+    assert.deepEqual(states(), ['assigned', 'assigned']);
+    state.isReachable = true;
+    create().start();
+    await settled();
+    assert.deepEqual(states(), ['cancelled', 'assigned'], 'a benchmark that a client asked for goes on');
+  });
+});

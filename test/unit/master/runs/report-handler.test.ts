@@ -1,0 +1,248 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { test } from 'node:test';
+import {
+  ReportHandler,
+  type ReportHandlerDependencies,
+} from '../../../../node/master/runs/report-handler.ts';
+import type { AttemptReport } from '../../../../protocols/schema/attempt.ts';
+import type { Command } from '../../../../protocols/schema/command.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { RunResult } from '../../../../protocols/schema/run.ts';
+import { dispatchOf, peerId, resultOf } from '../../../builders/nouns.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { spec, tablesWithTask } from '../../state/fixtures.ts';
+
+const [WORKER, LIAR] = ['worker', 'liar'].map(peerId) as [string, string];
+const { runId, attempt, term } = dispatchOf();
+const FENCE = { runId, attempt, term, atMs: 1 };
+const REPORT: AttemptReport = { ...FENCE, state: 'succeeded', result: null, error: null };
+
+const noise = (byte: number) => ({ bytes: new Uint8Array(100_000).fill(byte), truncated: false });
+const loud = (byte: number, fence = FENCE): AttemptReport => ({
+  ...{ ...fence, state: 'succeeded', error: null },
+  result: { ...resultOf(), stdout: noise(byte), stderr: noise(byte + 100) },
+});
+
+/** A desk of one run that is placed on WORKER. `replicate` may be made to wait, or to fail. */
+function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = false) {
+  const { tables, apply } = tablesWithTask();
+  const proposed: string[] = [];
+  const ingested: string[] = [];
+  const desk = new ReportHandler({
+    outputs: { take: async () => succeed(null) },
+    tables,
+    propose: async (command: Command) => {
+      proposed.push(command.type);
+      return succeed(apply(command));
+    },
+    shelf: {
+      ingest: async (content) => {
+        const hash = createHash('sha256');
+        for await (const chunk of content) hash.update(chunk);
+        const sha256 = hash.digest('hex');
+        ingested.push(sha256);
+        return succeed({ sha256, size: 1 });
+      },
+      open: async () => null,
+    },
+    replicate,
+    mayMove: () => mayMove,
+    clock: new FakeClock(),
+    logger: silentLogger,
+  });
+  const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  apply({ type: 'run-create', spec: spec(runId), assignment });
+  return { desk, tables, apply, proposed, ingested };
+}
+
+test('the success of a second attempt is that of the run; its failure is its own', async () => {
+  const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+  const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  for (const [id, state] of [
+    ['lucky', 'succeeded'],
+    ['unlucky', 'failed'],
+  ] as const) {
+    const first = { ...assignment, node: LIAR };
+    apply({ type: 'run-create', spec: spec(id, { race: true }), assignment: first });
+    const rival = spec(`rival of ${id}`, { rivalOf: { runId: id, expectedMs: 1 } });
+    apply({ type: 'run-create', spec: rival, assignment });
+    const told = await desk.report(WORKER, { ...REPORT, runId: rival.id, state });
+    assert.equal(told.type, 'ok');
+    assert.equal(tables.run(rival.id)?.state, state);
+  }
+  assert.deepEqual([tables.run('lucky')?.state, tables.run('unlucky')?.state], ['succeeded', 'assigned']);
+  assert.equal((await desk.report(LIAR, { ...REPORT, runId: 'lucky' })).type, 'refused');
+});
+
+test('what would not apply is neither stored nor proposed', async () => {
+  const { desk, apply, proposed, ingested } = deskWith(async () => succeed(undefined));
+  const late = { ...FENCE, term: term + 1 };
+  assert.equal((await desk.started(WORKER, late)).type, 'refused');
+  assert.equal((await desk.report(WORKER, loud(1, late))).type, 'refused');
+  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
+  assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
+  assert.deepEqual([proposed, ingested], [['run-start'], []]);
+  apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
+  assert.equal((await desk.report(WORKER, loud(1))).type, 'refused');
+  assert.deepEqual([proposed, ingested], [['run-start'], []]);
+});
+
+test('what a run had done until it was cancelled is kept, once, and changes nothing else', async () => {
+  const { desk, tables, apply, proposed } = deskWith(async () => succeed(undefined), true);
+  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
+  apply({ type: 'run-cancel', runId, atMs: 3 });
+  const cancelled = tables.run(runId);
+  assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
+  assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'refused');
+  assert.equal((await desk.report(LIAR, loud(1))).type, 'refused');
+  assert.equal(
+    (await desk.report(WORKER, { ...REPORT, state: 'cancelled' })).type,
+    'refused',
+    'it never began',
+  );
+  const report = { ...loud(1), state: 'cancelled', elsewhere: true } as const;
+  assert.equal((await desk.report(WORKER, report)).type, 'ok');
+  assert.equal((await desk.report(WORKER, report)).type, 'refused');
+  const run = tables.run(runId);
+  assert.equal(run?.result?.stdout.kind, 'blob');
+  const { result, startedAtMs } = run ?? assert.fail();
+  assert.deepEqual(run, { ...cancelled, result, startedAtMs });
+  assert.deepEqual(proposed, ['run-start', 'run-result']);
+});
+
+test('what a node could not start goes to another, if there is one, and that attempt does not count', async () => {
+  const report = { ...REPORT, state: 'failed', error: 'no python3', elsewhere: true } as const;
+  for (const mayMove of [true, false]) {
+    const { desk, tables, proposed } = deskWith(async () => succeed(undefined), mayMove);
+    assert.equal((await desk.report(WORKER, report)).type, 'ok');
+    const run = tables.run(runId);
+    assert.deepEqual(proposed, [mayMove ? 'run-requeue' : 'run-finish']);
+    assert.equal(run?.error, 'no python3');
+    const expected = mayMove ? ['queued', 1, [WORKER]] : ['failed', undefined, undefined];
+    assert.deepEqual([run?.state, run?.excused, run?.unfit], expected);
+  }
+});
+
+test('the times of a run are in order, whatever its node and its masters take for the time', async () => {
+  const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+  const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  const createdAtMs = new FakeClock().nowMs() + 60_000;
+  apply({ type: 'run-create', spec: spec('later', { createdAtMs }), assignment });
+  const fence = { ...FENCE, runId: 'later' };
+  assert.equal((await desk.started(WORKER, fence)).type, 'ok');
+  assert.equal(tables.run('later')?.startedAtMs, createdAtMs);
+  assert.equal((await desk.report(WORKER, loud(1, fence))).type, 'ok');
+  const run = tables.run('later');
+  const times = [run?.startedAtMs, run?.result?.startedAtMs, run?.finishedAtMs];
+  assert.deepEqual(times, [createdAtMs, createdAtMs, createdAtMs]);
+});
+
+test('the clock of a node moves the moments of its runs, and no duration', async () => {
+  const now = new FakeClock().nowMs();
+  const told = async (result: Partial<RunResult>) => {
+    const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+    const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: now - 100 };
+    apply({ type: 'run-create', spec: spec('timed', { createdAtMs: now - 200 }), assignment });
+    const report = loud(1, { ...FENCE, runId: 'timed' });
+    const { stdout, stderr } = report.result ?? assert.fail();
+    const whole = { ...resultOf({ executionTimeNs: 50e6, ...result }), stdout, stderr };
+    assert.equal((await desk.report(WORKER, { ...report, result: whole })).type, 'ok');
+    const run = tables.run('timed');
+    assert.deepEqual([run?.startedAtMs, run?.finishedAtMs], [run?.result?.startedAtMs, now]);
+    return [run?.result?.preparedAtMs, run?.result?.startedAtMs].map((atMs) => (atMs ?? Number.NaN) - now);
+  };
+  const at = (preparedAtMs: number, startedAtMs: number) =>
+    told({ preparedAtMs: now + preparedAtMs, startedAtMs: now + startedAtMs });
+  assert.deepEqual(await at(-70, -60), [-70, -60], 'as it is');
+  assert.deepEqual(await at(-5_070, -5_060), [-100, -90], 'behind: prepared when it was placed');
+  assert.deepEqual(await at(4_930, 4_940), [-60, -50], 'ahead: over when it is told');
+  assert.deepEqual(await at(4_940, -now), [-50, -50], 'started before it was prepared');
+  assert.deepEqual(await at(-now, 4_940), [-100, -50], 'prepared for half a century');
+  assert.deepEqual(await told({ executionTimeNs: Number.MAX_SAFE_INTEGER }), [-100, -100]);
+  const { preparedAtMs: _, ...older } = resultOf({ startedAtMs: now + 7 });
+  assert.equal((await told({ ...older, executionTimeNs: 50e6 }))[1], -50);
+});
+
+test('what its node gives back is queued again and does not count; nobody else can give it back', async () => {
+  const { desk, tables } = deskWith(async () => succeed(undefined));
+  assert.equal((await desk.givenBack(LIAR, FENCE)).type, 'refused');
+  assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'ok');
+  const run = tables.run(runId);
+  assert.deepEqual([run?.state, run?.attempts, run?.excused], ['queued', 1, 1]);
+});
+
+test('of many reports of a run at once one is taken', async () => {
+  const gate = Promise.withResolvers<void>();
+  const { desk, proposed, ingested } = deskWith(async () => succeed(await gate.promise));
+  const first = desk.report(WORKER, loud(0));
+  const others = await Promise.all([1, 2, 3, 4].map((byte) => desk.report(WORKER, loud(byte))));
+  assert.ok(others.every(({ type }) => type === 'not-master'));
+  gate.resolve();
+  assert.equal((await first).type, 'ok');
+  assert.deepEqual([proposed, ingested.length], [['run-finish'], 2]);
+});
+
+test('a run that is requeued while its output is stored is proposed no more', async () => {
+  const { desk, apply, proposed } = deskWith(async () => {
+    apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
+    return succeed(undefined);
+  });
+  assert.equal((await desk.report(WORKER, loud(0))).type, 'refused');
+  assert.deepEqual(proposed, []);
+});
+
+test('while nothing can be replicated, a worker may repeat its report, and not send ever new ones', async () => {
+  let isFull = true;
+  const full = fail({ code: 'UNAVAILABLE', message: 'full', retryAfterSeconds: 1 } as const);
+  const { desk, ingested } = deskWith(async () => (isFull ? full : succeed(undefined)));
+  for (let i = 0; i < 20; i++) assert.equal((await desk.report(WORKER, loud(0))).type, 'not-master');
+  assert.equal(new Set(ingested).size, 1);
+  for (let i = 1; i < 100; i++) await desk.report(WORKER, loud(i));
+  assert.ok(new Set(ingested).size <= 3, `${new Set(ingested).size} outputs of one attempt were stored`);
+  isFull = false;
+});
+
+test('of an attempt only the node that carries it out may tell', async () => {
+  const { tables, apply } = tablesWithTask();
+  const proposed: string[] = [];
+  const propose = async (command: Command) => {
+    proposed.push(command.type);
+    return succeed(apply(command));
+  };
+  const desk = new ReportHandler({
+    outputs: { take: async () => succeed(null) },
+    tables,
+    propose,
+    shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
+    replicate: async () => succeed(undefined),
+    mayMove: () => false,
+    clock: new FakeClock(),
+    logger: silentLogger,
+  });
+  const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  apply({ type: 'run-create', spec: spec(runId), assignment });
+  for (const answer of [await desk.started(LIAR, FENCE), await desk.report(LIAR, REPORT)])
+    assert.ok(answer.type === 'refused' && answer.code === 'STALE');
+  for (const other of [attempt - 1, attempt + 1]) {
+    const answers = [
+      await desk.started(WORKER, { ...FENCE, attempt: other }),
+      await desk.report(WORKER, { ...REPORT, attempt: other }),
+    ];
+    for (const answer of answers) assert.ok(answer.type === 'refused' && answer.code === 'STALE');
+  }
+  assert.deepEqual([proposed, tables.run(runId)?.state], [[], 'assigned']);
+  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
+  assert.equal((await desk.report(WORKER, REPORT)).type, 'ok');
+  assert.equal(tables.run(runId)?.state, 'succeeded');
+});
+
+test('how many neighbours a run had is kept', async () => {
+  const { desk, tables } = deskWith(async () => succeed(undefined));
+  await desk.report(WORKER, {
+    ...loud(1),
+    result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
+  });
+  assert.deepEqual([tables.run(runId)?.state, tables.run(runId)?.result?.neighbours], ['succeeded', 1.5]);
+});

@@ -1,0 +1,167 @@
+/** Runs that take much too long, under a master that has a second attempt made of those that may be raced. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
+import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
+import { Speculation } from '../../../../node/master/runs/speculation.ts';
+import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { usualSeconds } from '../../../../node/scheduler/scores/expected-duration.ts';
+import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../../protocols/schema/run.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { emptyVault } from '../../../support/empty-vault.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { assignment, finish, LLC, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const [A, B] = [peerId('node-a'), peerId('node-b')];
+const SECONDS = 10;
+
+/** Three runs of the function have taken ten seconds, and another is on node A. Nodes have room for one of them. */
+async function setUp(
+  options: { readonly nodes?: readonly string[]; readonly asked?: Partial<RunSpec> } = {},
+) {
+  const { nodes = [A, B], asked = { race: true } } = options;
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock();
+  const board = new CapacityBoard({ clock, logger: silentLogger });
+  let sequence = 1;
+  const hear = (changes = {}): void => {
+    sequence += 1;
+    const domains = [domainOf({ ways: 4, freeWays: 4 })];
+    for (const node of nodes) board.hear(noticeOf(node, { sequence, domains, ...changes }));
+  };
+  for (const node of nodes) apply({ type: 'member-put', member: memberOf(node) });
+  hear();
+  for (const id of ['past1', 'past2', 'past3']) {
+    apply({ type: 'run-create', spec: spec(id), assignment: assignment({ node: A }) });
+    apply(finish(id, 1, 1, { llc: LLC, executionTimeNs: SECONDS * 1e9 }));
+  }
+  const calls: { readonly to: string; readonly request: ControlRequest }[] = [];
+  const call = async (to: string, request: ControlRequest) => {
+    calls.push({ to, request });
+    return succeed({ type: 'ok' } as const);
+  };
+  const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
+  const ids = ['s1', 's2', 's3'];
+  const common = {
+    ...{ tables, board, propose, call, clock, logger: silentLogger, vault: emptyVault },
+    ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
+  };
+  const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, waiting: () => 0 });
+  const consensus = { status: () => emptyStatus(A) };
+  const scheduler = new SchedulingLoop(
+    { queueLimit: 10 },
+    { ...common, consensus, dispatcher, expected: () => null },
+  );
+  const stragglers = new Speculation({ ...common, scheduler });
+  scheduler.start();
+  stragglers.start();
+  apply({
+    type: 'run-create',
+    spec: spec('r', { createdAtMs: clock.nowMs(), ...asked }),
+    assignment: assignment({ node: A, atMs: clock.nowMs(), ways: asked.ways ?? 4 }),
+  });
+  const pass = async (seconds: number) => {
+    for (let at = 0; at < seconds; at += 1) {
+      clock.advance(1_000);
+      hear();
+      await settled();
+    }
+  };
+  const cancelled = () =>
+    calls.flatMap(({ to, request }) => (request.type === 'cancel' ? [`${request.runId}@${to}`] : []));
+  return { tables, apply, scheduler, pass, hear, clock, calls, cancelled };
+}
+
+describe('a second attempt', () => {
+  test('is made on another node once a run takes three times as long as is usual, and the loser is ended', async () => {
+    const { tables, apply, pass, calls, cancelled } = await setUp();
+    await pass(3 * SECONDS - 1);
+    assert.equal(tables.run('r')?.rival, undefined);
+    await pass(1);
+    assert.deepEqual(tables.run('r')?.rival, {
+      ...{ runId: 's1', node: B, afterMs: 3_000 * SECONDS, expectedMs: 1_000 * SECONDS },
+    });
+    const sent = calls.map(({ to, request }) => request.type === 'dispatch' && [request.dispatch.runId, to]);
+    assert.deepEqual(sent.slice(1), [['s1', B]]);
+    await pass(60);
+    assert.equal(tables.run('s2'), undefined, 'there is one');
+    apply({ ...finish('r'), rival: 's1' });
+    assert.deepEqual(cancelled(), [`r@${A}`]);
+  });
+
+  test('is made elsewhere also if it would fit best beside the first', async () => {
+    const { tables, pass } = await setUp({ asked: { race: true, ways: 1 } });
+    await pass(3 * SECONDS);
+    assert.equal(tables.run('r')?.rival?.node, B);
+  });
+
+  test('is ended on its node when the first ends the run, and its place is free again', async () => {
+    const { tables, apply, scheduler, pass, hear, clock, cancelled } = await setUp();
+    await pass(3 * SECONDS);
+    apply(finish('r'));
+    assert.deepEqual(cancelled(), [`s1@${B}`]);
+    clock.advance(1_000);
+    hear();
+    for (const id of ['next1', 'next2']) await scheduler.admit(spec(id));
+    assert.deepEqual(
+      ['next1', 'next2'].map((id) => tables.run(id)?.state),
+      ['assigned', 'assigned'],
+    );
+  });
+
+  test('waits for a place that nobody else wants', async () => {
+    const { tables, apply, scheduler, pass } = await setUp();
+    for (const id of ['other', 'waits']) await scheduler.admit(spec(id));
+    await pass(3 * SECONDS);
+    assert.equal(tables.run('r')?.rival, undefined);
+    apply(finish('other'));
+    await pass(2);
+    assert.deepEqual([tables.run('waits')?.state, tables.run('r')?.rival], ['assigned', undefined]);
+    apply(finish('waits'));
+    await pass(2);
+    assert.equal(tables.run('r')?.rival?.node, B);
+  });
+
+  for (const [why, options] of [
+    ['unasked', { asked: {} }],
+    ['of what nobody knows how long it takes', { asked: { race: true, inputSize: 1_000_000 } }],
+    ['on the same node', { nodes: [A], asked: { race: true, ways: 1 } }],
+  ] as const)
+    test(`is not made ${why}`, async () => {
+      const { tables, scheduler, pass } = await setUp(options);
+      const free = scheduler.domains().find(({ node }) => node === A)?.freeWays;
+      await pass(100);
+      assert.equal(tables.run('r')?.rival, undefined);
+      assert.equal(scheduler.domains().find(({ node }) => node === A)?.freeWays, free);
+    });
+});
+
+test('what is usual is what runs of that size took lately, else of the next larger one that is known', () => {
+  const timesOf = (...all: readonly number[]) =>
+    all.map((seconds) => ({ seconds, ways: 1, llc: LLC, enforcement: 'unenforced' as const, atMs: 1 }));
+  const ofSize = (inputSize: number, ...all: readonly number[]) => ({
+    ...{ taskId: TASK.id, command: 'c', inputSize, times: timesOf(...all), change: null },
+  });
+  const profileOf = (profiler: 'wallclock' | 'cachegrind') => ({
+    ...{ command: 'c', inputSize: 50, profiler },
+    points: [
+      { ways: 1, seconds: [9, 8, 7] },
+      { ways: 4, seconds: [2, 3, 4] },
+    ],
+  });
+  const known = [ofSize(10, 1, 2, 30), ofSize(20, 9, 9), ofSize(100, 50, 60, 70)];
+  const ask = (inputSize: number, profiler: 'wallclock' | 'cachegrind' = 'cachegrind', command = 'c') =>
+    usualSeconds({ command, inputSize }, known, [profileOf(profiler)]);
+  assert.deepEqual(
+    [10, 5, 11, 101].map((size) => ask(size)),
+    [2, 2, 60, null],
+  );
+  assert.equal(ask(11, 'wallclock'), 8, 'a benchmark in real time tells it too, with the fewest ways');
+  assert.equal(ask(10, 'wallclock', 'other'), null);
+  const slower = ofSize(10, ...Array(40).fill(1), ...Array(10).fill(5));
+  assert.equal(usualSeconds({ command: 'c', inputSize: 10 }, [slower], []), 5);
+});

@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { receiptOf } from '../../../../node/master/sizing/slowdown-estimate.ts';
+import { createRun } from '../../../../node/state/run-lifecycle.ts';
+import type { Run, RunResult } from '../../../../protocols/schema/run.ts';
+import { resultOf, specOf } from '../../../builders/nouns.ts';
+
+const BELIEVED = {
+  slowdown: [4, 2, 1.5, 1],
+  quantiles: [
+    { level: 0.05, slowdown: [3, 1.5, 1.2, 1] },
+    { level: 0.5, slowdown: [4, 2, 1.5, 1] },
+    { level: 0.95, slowdown: [6, 3, 2, 1] },
+  ],
+};
+
+/** It took 12 s with two of four ways. */
+const ran = (changes: Partial<RunResult>): Run => ({
+  ...createRun(specOf(), { node: 'a', domain: 0, ways: 2, term: 1, attempt: 1, atMs: 1 }),
+  state: 'succeeded',
+  result: resultOf({ executionTimeNs: 12e9, llc: { ways: 4, wayBytes: 1, cpuModel: 'any' }, ...changes }),
+});
+
+function alone(changes: Partial<RunResult>, isKnown = true) {
+  const receipt = receiptOf(ran(changes), () => (isKnown ? BELIEVED : undefined));
+  return (
+    receipt &&
+    [receipt.leastSeconds, receipt.aloneSeconds, receipt.mostSeconds].map((each) => Number(each.toFixed(9)))
+  );
+}
+
+describe('the receipt of a run', () => {
+  test('in a partition follows from the ways that it had, spare ones too', () => {
+    assert.deepEqual(alone({ enforcement: 'enforced', neighbours: 0 }), [4, 6, 8]);
+    assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 3 }), [6, 8, 10]);
+    assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 0 }), [4, 6, 12]);
+  });
+
+  test('among others has a band from one way to all', () => {
+    assert.deepEqual(alone({ enforcement: 'shared' }), [2, 6, 12]);
+    assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 3 }), [2, 3, 12]);
+  });
+
+  test('that had the whole cache is its own time, even without a curve', () => {
+    assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 0 }, false), [12, 12, 12]);
+  });
+
+  test('by a simulated curve leaves the time as it is in which it had no CPU', () => {
+    const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
+    const simulated = { ...BELIEVED, calibration: { price: 1, aim: 0.5, runs: 0 } };
+    assert.equal(receiptOf(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds, 10);
+  });
+
+  test('is not made up', () => {
+    assert.equal(alone({ enforcement: 'enforced' }, false), null);
+    assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not tell who else was there');
+    assert.equal(
+      receiptOf({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => BELIEVED),
+      null,
+    );
+  });
+});

@@ -1,0 +1,221 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import type { Propose } from '../../../../node/master/propose.ts';
+import { CronRunner } from '../../../../node/master/triggers/cron-runner.ts';
+import { type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Schedule } from '../../../../protocols/schema/schedule.ts';
+import { scheduleOf } from '../../../builders/nouns.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+
+/** A cluster whose masters come and go; time stands at `since`. */
+/** What makes the master fail. */
+const BROKEN = '{';
+
+function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') {
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock(Date.parse(since) - new FakeClock(0).nowMs());
+  const state = { refusal: null as ApiFailure | null, mayCommit: true, made: 0 };
+  const propose: Propose = async (command) => {
+    await settled();
+    return state.mayCommit ? succeed(apply(command)) : fail({ code: 'NOT_LEADER', leader: null } as const);
+  };
+  const newMaster = () => {
+    const master = new CronRunner({
+      tables,
+      clock,
+      logger: silentLogger,
+      propose,
+      runs: {
+        submit: async ({ functionName, idempotencyKey, parameters }) => {
+          if (parameters === BROKEN) throw new Error('a mistake');
+          if (state.refusal !== null) return fail(state.refusal);
+          assert.equal(functionName, 'sort');
+          const id = `run${++state.made}`;
+          const outcome = await propose({
+            type: 'run-create',
+            spec: spec(id, { idempotencyKey }),
+            assignment: assignment(),
+          });
+          const run = outcome.ok && tables.run(outcome.value.runId ?? id);
+          return run ? succeed(run) : fail({ code: 'NO_MASTER', message: 'gone', retryAfterSeconds: 1 });
+        },
+      },
+    });
+    master.start();
+    return master;
+  };
+  const schedule = scheduleOf('nightly', { createdAtMs: clock.nowMs(), ...changes });
+  apply({ type: 'schedule-put', schedule });
+  const now = () => tables.schedules.get(schedule.id);
+  /** Hour and minute of the times that have runs. */
+  const runs = () =>
+    [...tables.runs()].map(({ spec: { idempotencyKey } }) =>
+      new Date(Number(idempotencyKey?.split(' ')[2])).toISOString().slice(11, 16),
+    );
+  /** A second at a time, as the timekeeper looks. */
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 1000) {
+      clock.advance(Math.min(1000, left));
+      for (let turn = 0; turn < 4; turn++) await settled();
+    }
+  };
+  return { tables, apply, clock, state, newMaster, schedule, now, runs, pass };
+}
+
+describe('due times', () => {
+  test('each gets one run, as soon as it is there', async () => {
+    const { newMaster, pass, runs } = setUp({}, '2025-01-31T12:00:30.400Z');
+    const master = newMaster();
+    await pass(4.5 * MINUTE - 401);
+    assert.deepEqual(runs(), []);
+    await pass(1);
+    assert.deepEqual(runs(), ['12:05']);
+    await pass(10 * MINUTE);
+    assert.deepEqual(runs(), ['12:05', '12:10', '12:15']);
+    master.stop();
+    await pass(10 * MINUTE);
+    assert.equal(runs().length, 3);
+  });
+
+  test('that of a master that is lost while it makes the run gets it from the next, and no second', async () => {
+    for (const isCommitted of [true, false]) {
+      const { newMaster, clock, state, pass, runs, tables, apply, schedule } = setUp();
+      const first = newMaster();
+      await pass(4.5 * MINUTE - 1);
+      clock.advance(1);
+      first.stop();
+      // What was proposed may be committed after all.
+      state.mayCommit = isCommitted;
+      for (let turn = 0; turn < 5; turn++) await settled();
+      assert.equal(runs().length, isCommitted ? 1 : 0);
+      state.mayCommit = true;
+      // Even if the run is forgotten by then.
+      if (isCommitted) {
+        apply({ ...finish('run1') });
+        apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });
+      }
+      newMaster();
+      await pass(2 * MINUTE);
+      assert.equal(state.made, isCommitted ? 1 : 2);
+      assert.equal(runs().length, isCommitted ? 0 : 1);
+      assert.ok(tables.schedules.get(schedule.id)?.lastRun);
+    }
+  });
+
+  test('follow the clocks of their time zone', async () => {
+    const berlin = { timezone: 'Europe/Berlin', cron: '30 2 * * *' };
+    const { newMaster, pass, runs } = setUp(berlin, '2025-10-26T00:29:55Z');
+    newMaster();
+    await pass(HOUR + 10_000);
+    assert.deepEqual(runs(), ['00:30'], 'half past two came twice');
+  });
+});
+
+describe('times that passed without a master', () => {
+  /** Three hours and a half. */
+  async function afterOutage(missed: Schedule['missed'], outageMs = 3.5 * HOUR) {
+    const all = setUp({ cron: '0 * * * *', missed });
+    all.clock.advance(outageMs);
+    all.newMaster();
+    await all.pass(10_000);
+    return all;
+  }
+
+  test('once: the latest is made up for', async () => {
+    const { runs, pass } = await afterOutage('once');
+    assert.deepEqual(runs(), ['15:00']);
+    await pass(HOUR);
+    assert.deepEqual(runs(), ['15:00', '16:00']);
+  });
+
+  test('all: each, the oldest first, but none of more than a day ago', async () => {
+    assert.deepEqual((await afterOutage('all')).runs(), ['13:00', '14:00', '15:00']);
+    const { runs, pass } = await afterOutage('all', 50 * HOUR);
+    await pass(MINUTE);
+    assert.deepEqual([runs().length, runs()[0]], [24, '15:00']);
+  });
+
+  test('all: the latest also when that was longer ago', async () => {
+    const { clock, newMaster, pass, now } = setUp({ cron: '0 13 31 1 *', missed: 'all' });
+    clock.advance(100 * HOUR);
+    newMaster();
+    await pass(5000);
+    assert.equal(now()?.lastRun?.dueAtMs, Date.parse('2025-01-31T13:00Z'));
+  });
+
+  test('skip: none, and the schedule says so; but one of a moment ago is on time', async () => {
+    const { runs, now, pass } = await afterOutage('skip');
+    assert.deepEqual(runs(), []);
+    assert.match(now()?.lastSkipped?.reason ?? '', /no master/);
+    await pass(HOUR);
+    assert.deepEqual(runs(), ['16:00']);
+    assert.deepEqual((await afterOutage('skip', HOUR - 10_000)).runs(), ['13:00']);
+  });
+
+  test('while it is paused nothing is missed', async () => {
+    const { apply, clock, schedule, newMaster, pass, runs } = setUp({ missed: 'all' });
+    const pause = (paused: boolean) =>
+      apply({ type: 'schedule-pause', id: schedule.id, paused, atMs: clock.nowMs() });
+    pause(true);
+    newMaster();
+    await pass(20 * MINUTE);
+    pause(false);
+    await pass(5 * MINUTE);
+    assert.deepEqual(runs(), ['12:25']);
+  });
+});
+
+describe('a run that can not be made', () => {
+  test('overlap: skip makes none beside the last; allow does', async () => {
+    const { newMaster, pass, runs, now, apply } = setUp({ overlap: 'skip' });
+    newMaster();
+    await pass(10 * MINUTE);
+    assert.deepEqual(runs(), ['12:05']);
+    assert.equal(now()?.lastSkipped?.reason, 'run run1 was not over yet');
+    apply(finish('run1'));
+    await pass(5 * MINUTE);
+    assert.deepEqual(runs(), ['12:05', '12:15']);
+  });
+
+  test('because its function is gone is given up, and told; the next time is tried as ever', async () => {
+    const { newMaster, pass, runs, now, state } = setUp();
+    const master = newMaster();
+    state.refusal = { code: 'NOT_FOUND', message: 'there is no function "sort"' };
+    await pass(5 * MINUTE);
+    assert.equal(now()?.lastSkipped?.reason, 'there is no function "sort"');
+    assert.equal(master.troubleOf(now()?.schedule.id ?? ''), null);
+    state.refusal = null;
+    await pass(5 * MINUTE);
+    assert.deepEqual(runs(), ['12:10']);
+  });
+
+  test('because the queue is full is tried again, and told meanwhile', async () => {
+    const { newMaster, pass, runs, schedule, state, now } = setUp({ missed: 'skip' });
+    const master = newMaster();
+    const refusal = { code: 'QUEUE_FULL', message: 'the queue is full', retryAfterSeconds: 5 } as const;
+    state.refusal = refusal;
+    await pass(4.5 * MINUTE + 20_000);
+    assert.equal(master.troubleOf(schedule.id), 'the queue is full');
+    state.refusal = null;
+    await pass(5000);
+    assert.deepEqual([runs(), master.troubleOf(schedule.id)], [['12:05'], null]);
+    state.refusal = refusal;
+    await pass(7 * MINUTE);
+    assert.equal(now()?.lastSkipped?.reason, 'the queue is full', 'a minute later it is missed');
+    assert.equal(master.troubleOf(schedule.id), null);
+  });
+});
+
+test('one that can not be served by mistake keeps no other from its time, nor the master from going on', async () => {
+  const { newMaster, pass, runs, apply, clock, schedule } = setUp({ parameters: BROKEN });
+  apply({ type: 'schedule-put', schedule: scheduleOf('other', { createdAtMs: clock.nowMs() }) });
+  const master = newMaster();
+  await pass(5 * MINUTE);
+  assert.deepEqual(runs(), ['12:05']);
+  assert.match(master.troubleOf(schedule.id) ?? '', /its log has the cause/);
+});

@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ScheduleRequest } from '../../../../node/master/requests.ts';
+import { ScheduleService } from '../../../../node/master/triggers/schedule-service.ts';
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const REQUEST: ScheduleRequest = {
+  name: 'nightly',
+  functionName: TASK.name,
+  cron: '30 2 * * *',
+  timezone: 'Europe/Berlin',
+  parameters: '{"input_size":5}',
+  maxSlowdown: null,
+  missed: 'once',
+  overlap: 'allow',
+};
+
+function setUp() {
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock();
+  let ids = 0;
+  const service = new ScheduleService({
+    tables,
+    clock,
+    random: { next: () => 0, id: () => `s${++ids}` },
+    timekeeper: { troubleOf: () => null },
+    board: { get: () => undefined },
+    propose: async (command) => succeed(apply(command)),
+  });
+  const create = (changes: Partial<ScheduleRequest> = {}) =>
+    service.create({ ...REQUEST, ...changes }, 'root');
+  return { tables, apply, clock, service, create };
+}
+function granted<T>(answer: Answer<T>): T {
+  assert.ok(answer.ok, JSON.stringify(answer));
+  return answer.value;
+}
+const refusal = (answer: Answer<unknown>) => (answer.ok ? null : answer.error);
+
+test('a schedule tells when it is next due; while it is paused it is not', async () => {
+  const { create, service } = setUp();
+  // It is the night to 15 November 2023.
+  const made = granted(await create());
+  assert.equal(made.nextAtMs, Date.parse('2023-11-15T01:30:00Z'));
+  assert.deepEqual([made.schedule.parameters, made.schedule.createdBy], ['{"input_size":5}', 'root']);
+  assert.equal(granted(await service.pause({ tenant: 'default', name: 'nightly' }, true)).nextAtMs, null);
+  assert.equal(
+    granted(await service.pause({ tenant: 'default', name: 'nightly' }, false)).nextAtMs,
+    made.nextAtMs,
+  );
+});
+
+test('the same request again gets the one that there is; another of its name is refused until it is deleted', async () => {
+  const { create, service, tables } = setUp();
+  const { schedule } = granted(await create());
+  assert.equal(granted(await create()).schedule, schedule);
+  assert.equal(refusal(await create({ cron: '@daily' }))?.code, 'CONFLICT');
+  assert.equal(refusal(await create({ parameters: null }))?.code, 'CONFLICT');
+  granted(await service.delete({ tenant: 'default', name: 'nightly' }));
+  assert.notEqual(granted(await create({ cron: '@daily' })).schedule.id, schedule.id);
+  assert.equal(tables.schedules.all().length, 1);
+});
+
+test('what could never run is refused at the door, and says what to do', async () => {
+  const { create, apply, tables } = setUp();
+  apply({ type: 'task-create', task: { ...TASK, id: 'bare', name: 'bare', command: null } });
+  const cases: readonly (readonly [Partial<ScheduleRequest>, string, RegExp])[] = [
+    [{ cron: 'soon' }, 'BAD_REQUEST', /write minute, hour/],
+    [{ timezone: 'Mars/Base' }, 'BAD_REQUEST', /write one such as/],
+    [{ cron: '0 0 30 2 *' }, 'UNPROCESSABLE', /never comes/],
+    [{ functionName: 'none' }, 'NOT_FOUND', /upload its file/],
+    [{ functionName: 'bare' }, 'UNPROCESSABLE', /upload it again with the field command/],
+    [{ parameters: '{"input_size": -1}' }, 'BAD_REQUEST', /whole number/],
+    [{ parameters: JSON.stringify('x'.repeat(16 * 1024)) }, 'TOO_LARGE', /at most 16 KiB/],
+  ];
+  for (const [changes, code, message] of cases) {
+    const refused = refusal(await create(changes));
+    assert.equal(refused?.code, code, JSON.stringify(changes));
+    assert.match(refused?.message ?? '', message);
+  }
+  assert.deepEqual(tables.schedules.all(), []);
+});
+
+test('there are so many at most, and what is unknown is not found', async () => {
+  const { create, service } = setUp();
+  for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
+  assert.match(refusal(await create())?.message ?? '', /which is the most/);
+  for (const answer of [
+    await service.pause({ tenant: 'default', name: 'nightly' }, true),
+    await service.delete({ tenant: 'default', name: 'nightly' }),
+  ])
+    assert.equal(refusal(answer)?.code, 'NOT_FOUND');
+});
+
+test("another tenant's name is a conflict below tenantNames, and free from then on", async () => {
+  const { create, apply } = setUp();
+  apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
+  const { schedule } = granted(await create({ tenant: 'red' }));
+  assert.equal(schedule.tenantScoped, undefined);
+  assert.match(refusal(await create())?.message ?? '', /nightly is taken: .* need feature level 2/);
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.notEqual(granted(await create()).schedule.id, schedule.id);
+  assert.equal(granted(await create({ tenant: 'red' })).schedule.id, schedule.id);
+});

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { WebhookRequest } from '../../../../node/master/requests.ts';
+import { WebhookService } from '../../../../node/master/triggers/webhook-service.ts';
+import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+
+const KEY = new Uint8Array(32);
+const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));
+
+function setUp() {
+  const { tables, apply } = tablesWithTask();
+  apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
+  let ids = 0;
+  const service = new WebhookService({
+    tables,
+    clock: new FakeClock(),
+    random: { next: () => 0, id: () => `w${++ids}` },
+    courier: { troubleOf: () => null },
+    vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
+    board: { get: () => undefined },
+    propose: async (command) => succeed(apply(command)),
+  });
+  const create = (changes: Partial<WebhookRequest> = {}) =>
+    service.create(
+      { name: 'ci', url: 'https://x.y', functionName: null, secret: SECRET, ...changes },
+      'root',
+    );
+  return { tables, apply, service, create };
+}
+const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
+
+test('its secret is kept sealed, for this webhook only', async () => {
+  const { create, tables } = setUp();
+  assert.equal(codeOf(await create()), null);
+  const [state] = tables.webhooks.all();
+  const [sealed] = state?.webhook.secrets ?? [];
+  assert.ok(sealed && !JSON.stringify(state).includes(Buffer.from(SECRET).toString('base64')));
+  assert.deepEqual(open(KEY, 'webhook w1', sealed)?.value, SECRET);
+  assert.equal(open(KEY, 'webhook w2', sealed), null);
+});
+
+test('what can not be is refused, and says what to do', async () => {
+  const { create, service, apply } = setUp();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await create({ functionName: TASK.name })), null);
+  assert.equal(codeOf(await create()), 'CONFLICT', 'the name is taken');
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'ci' })), null);
+  for (let made = 0; made < 100; made++) assert.equal(codeOf(await create({ name: `n${made}` })), null);
+  assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
+});
+
+test('only cluster-wide webhooks can be created below tenantNames', async () => {
+  const { create, apply, tables } = setUp();
+  const scoped = [
+    { name: 'a', tenant: 'default' },
+    { name: 'b', functionName: TASK.name },
+  ];
+  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /need feature level 2/);
+  await create();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  for (const request of scoped) await create(request);
+  assert.deepEqual(
+    tables.webhooks.all().map(({ webhook }) => webhook.tenant),
+    [undefined, 'default', 'default'],
+  );
+});

@@ -1,0 +1,163 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import fc from 'fast-check';
+import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
+import { offersOf } from '../../../node/scheduler/capacity/offers.ts';
+import { Overcommit } from '../../../node/scheduler/overcommit.ts';
+import { planQueue, type Step } from '../../../node/scheduler/plan.ts';
+import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
+import { createRun } from '../../../node/state/run-lifecycle.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import { domainOf, noticeOf, specOf } from '../../builders/nouns.ts';
+
+const WAYS = 16;
+/** Slowdown with 1, 2, … ways, by task. */
+const CURVES: Readonly<Record<string, readonly number[]>> = {
+  slope: Array.from({ length: WAYS }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i)),
+  cliff: Array.from({ length: WAYS }, (_, i) => (i < 11 ? 6 : 1)),
+  flat: Array.from({ length: WAYS }, () => 1),
+};
+
+const yielding = (id: string, taskId: string, ways: number): RunSpec =>
+  specOf({ id, taskId, ways, yields: true });
+
+/** One domain, and what the master makes of a queue for it. */
+class Domain {
+  readonly #crowding = new Overcommit({
+    expected: ({ taskId }) => {
+      const slowdown = CURVES[taskId];
+      return slowdown === undefined ? null : { believed: { slowdown, quantiles: [] } };
+    },
+  });
+  readonly #cpus: number;
+  readonly running = new Map<string, { readonly spec: RunSpec; readonly holder: Holder }>();
+
+  constructor(cpus = 8) {
+    this.#cpus = cpus;
+  }
+
+  offers(): Offers {
+    const ids = Array.from({ length: this.#cpus }, (_, i) => i);
+    const domains = [domainOf({ id: 0, ways: WAYS, freeWays: WAYS, cpus: ids })];
+    const lent = new LentWays([...this.running.values()].map(({ holder }) => holder));
+    return new Offers(offersOf([noticeOf('n1', { domains })], [lent]));
+  }
+
+  /** @returns the ways of those that start, by their ids */
+  start(...specs: readonly RunSpec[]): Record<string, number> {
+    const started: Record<string, number> = {};
+    const waiting = new Map(specs.map((spec) => [spec.id, createRun(spec, null)]));
+    const take = ({ run, placement }: Step): void => {
+      const { spec } = run;
+      waiting.delete(spec.id);
+      started[spec.id] = placement.ways;
+      this.running.set(spec.id, { spec, holder: holderOf(spec, placement) });
+      this.#crowding.hold(spec, placement);
+    };
+    for (const step of planQueue([...waiting.values()], this.offers(), { nowMs: 0, starvationMs: 1 }))
+      take(step);
+    const ports = { offers: () => this.offers(), isOpen: () => true };
+    for (const step of this.#crowding.plan([...waiting.values()] as Run[], ports)) take(step);
+    return started;
+  }
+
+  end(id: string): void {
+    this.running.delete(id);
+    this.#crowding.release(id);
+  }
+}
+
+describe('a run for which there are too few ways', () => {
+  test('starts beside others that yield, and counts for an equal share', () => {
+    const domain = new Domain();
+    assert.deepEqual(domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8)), { a: 8, b: 8 });
+    assert.deepEqual(domain.start(yielding('c', 'slope', 8)), { c: 5 });
+    assert.deepEqual(domain.start(yielding('d', 'slope', 8)), { d: 4 });
+  });
+
+  test('starts with fewer ways where others have theirs for good', () => {
+    const domain = new Domain();
+    assert.deepEqual(domain.start(specOf({ id: 'a', ways: 10 })), { a: 10 });
+    assert.deepEqual(domain.start(yielding('b', 'slope', 8)), { b: 6 });
+  });
+
+  test('waits where all together would get less done', () => {
+    const domain = new Domain();
+    assert.deepEqual(domain.start(yielding('a', 'cliff', 12)), { a: 12 });
+    assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), {});
+    domain.end('a');
+    assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), { b: 12 });
+  });
+
+  test('has all that it was promised, from those that yield', () => {
+    const domain = new Domain();
+    domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8));
+    const promised = specOf({ id: 'c', taskId: 'slope', ways: 8 });
+    assert.deepEqual(domain.start(promised), { c: 8 });
+    assert.deepEqual(domain.start({ ...promised, id: 'd', ways: 7 }), {}, 'each of them keeps a way');
+    const shares = specOf({ id: 'e', taskId: 'flat', ways: 1, sensitive: false });
+    assert.deepEqual(domain.start(shares), { e: 1 }, 'it takes its share of the pool');
+  });
+
+  test('waits for a CPU as ever', () => {
+    const domain = new Domain(1);
+    domain.start(yielding('a', 'slope', 8));
+    assert.deepEqual(domain.start(yielding('b', 'slope', 8)), {});
+  });
+});
+
+describe('whoever comes and goes', () => {
+  const asked = fc.record({
+    task: fc.constantFrom('slope', 'slope', 'cliff', 'flat', 'unknown'),
+    ways: fc.integer({ min: 1, max: WAYS }),
+    yields: fc.boolean(),
+  });
+
+  test('no run has fewer ways than it was promised, nor do they add up to more than there are', () => {
+    fc.assert(
+      fc.property(fc.array(asked, { maxLength: 20 }), (all) => {
+        const domain = new Domain();
+        for (const [index, { task, ways, yields }] of all.entries()) {
+          const plain = specOf({ id: `r${index}`, taskId: task, ways });
+          const started = domain.start(yields ? { ...plain, yields: true } : plain);
+          if (!yields && plain.id in started) assert.equal(started[plain.id], ways);
+          const kept = [...domain.running.values()].map(({ spec, holder }) =>
+            spec.yields === true ? 1 : holder.ways,
+          );
+          assert.ok(kept.reduce((sum, each) => sum + each, 0) <= WAYS);
+          if (index % 3 === 2) domain.end([...domain.running.keys()][0] ?? '');
+        }
+      }),
+    );
+  });
+
+  test('nobody waits for ever', () => {
+    fc.assert(
+      fc.property(fc.array(asked, { minLength: 1, maxLength: 12 }), (all) => {
+        const domain = new Domain();
+        let waiting = all.map(({ task, ways, yields }, index) => {
+          const plain = specOf({ id: `r${index}`, taskId: task, ways });
+          return yields ? { ...plain, yields: true as const } : plain;
+        });
+        for (let round = 0; waiting.length > 0; round += 1) {
+          assert.ok(round <= all.length, `${waiting.map(({ id }) => id)} never start`);
+          const started = domain.start(...waiting);
+          waiting = waiting.filter(({ id }) => !(id in started));
+          domain.end([...domain.running.keys()][0] ?? '');
+        }
+      }),
+    );
+  });
+
+  test('with enough ways for all each starts as if none yielded', () => {
+    fc.assert(
+      fc.property(fc.array(asked, { maxLength: 8 }), (all) => {
+        const sum = all.reduce((total, { ways }) => total + ways, 0);
+        fc.pre(sum <= WAYS);
+        const specs = all.map(({ task, ways }, index) => specOf({ id: `r${index}`, taskId: task, ways }));
+        const started = new Domain().start(...specs.map((spec) => ({ ...spec, yields: true as const })));
+        assert.deepEqual(started, new Domain().start(...specs));
+      }),
+    );
+  });
+});

@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { DomainOffer } from '../../../node/scheduler/capacity/offers.ts';
+import { type PastRun, type ReplayDependencies, replay } from '../../../node/scheduler/replay.ts';
+import { createRun } from '../../../node/state/run-lifecycle.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import { spec, TASK } from '../state/fixtures.ts';
+
+const FREE: ReplayDependencies = {
+  tenants: { get: () => undefined },
+  tables: { task: () => TASK, maxRunning: () => null },
+};
+const domain = (node: string, ways = 16, cpus = 8): DomainOffer => ({
+  ...{ node, domain: 0, ways, freeWays: ways, wayBytes: 1, cpus, freeCpus: cpus },
+});
+/** Each second one comes that takes two, and all ways of a domain. */
+const steady = (count: number, changes: Partial<RunSpec> = {}): readonly PastRun[] =>
+  Array.from({ length: count }, (_, at) => ({
+    run: createRun(spec(`r${at}`, { ways: 16, createdAtMs: 1_000 * at, ...changes }), null),
+    tookMs: 2_000,
+  }));
+
+test('on one node runs wait the longer the more have come, on two none does', () => {
+  const alone = replay(steady(5), [domain('a')], FREE);
+  assert.deepEqual(alone, {
+    waitsMs: [0, 1_000, 2_000, 3_000, 4_000],
+    tenantWaitsMs: new Map([['default', [0, 1000, 2000, 3000, 4000]]]),
+    unplaced: 0,
+    lastsMs: 10_000,
+    waysInUse: 1,
+  });
+  const both = replay(steady(5), [domain('a'), domain('b')], FREE);
+  assert.deepEqual(both, {
+    waitsMs: [0, 0, 0, 0, 0],
+    unplaced: 0,
+    tenantWaitsMs: new Map([['default', [0, 0, 0, 0, 0]]]),
+    lastsMs: 6_000,
+    waysInUse: 10 / 12,
+  });
+});
+
+test('what functions may have holds there too', () => {
+  const tables = { ...FREE.tables, maxRunning: () => 1 };
+  const { waitsMs } = replay(steady(3, { ways: 1 }), [domain('a')], { ...FREE, tables });
+  assert.deepEqual(waitsMs, [0, 1_000, 2_000]);
+});
+
+test('runs for which there is no place are counted, and nothing is made of nothing', () => {
+  const { unplaced, waitsMs } = replay(steady(2, { requires: ['gpu'] }), [domain('a')], FREE);
+  assert.deepEqual([unplaced, waitsMs], [2, []]);
+  assert.deepEqual(replay([], [], FREE), {
+    waitsMs: [],
+    tenantWaitsMs: new Map(),
+    unplaced: 0,
+    lastsMs: 0,
+    waysInUse: 0,
+  });
+});
+
+test('runs that share a pool leave as much room as they found', () => {
+  const sharing = steady(40, { ways: 1, sensitive: false });
+  const { waitsMs, unplaced } = replay(sharing, [domain('a', 4)], FREE);
+  assert.deepEqual([unplaced, waitsMs.every((ms) => ms === 0)], [0, true]);
+});

@@ -1,0 +1,126 @@
+/** Who comes next is whom a look at all that wait finds. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { leastWays } from '../../../node/scheduler/capacity/offers.ts';
+import { FairShare } from '../../../node/scheduler/queue/fair-share.ts';
+import { RunQueue } from '../../../node/scheduler/queue/run-queue.ts';
+import { createRun } from '../../../node/state/run-lifecycle.ts';
+import { type FunctionKey, keyOfFunction } from '../../../node/state/task-versions.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { specOf } from '../../builders/nouns.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+const TENANTS = ['a', 'b', 'c'];
+/** Functions of which only so many run at a time. */
+const LIMITED = ['t1', 't2'];
+const keyOf = (taskId: string): FunctionKey => keyOfFunction({ name: taskId });
+
+const run: fc.Arbitrary<Partial<RunSpec>> = fc.record(
+  {
+    tenant: fc.constantFrom(...TENANTS),
+    taskId: fc.constantFrom('t0', 't0', ...LIMITED),
+    ways: fc.integer({ min: 1, max: 9 }),
+    sensitive: fc.boolean(),
+    priority: fc.constantFrom(0, 0, 1),
+    startByMs: fc.constantFrom(10, 20),
+    pinnedTo: fc.constantFrom(null, null, { node: 'a', domain: 0 }),
+  },
+  { requiredKeys: ['tenant', 'taskId', 'ways', 'sensitive', 'pinnedTo'] },
+);
+/** What becomes of the one that is shown, and how many ways there are then for the next. */
+const answer = fc.record({
+  is: fc.constantFrom('placed', 'hopeless', 'left alone'),
+  most: fc.integer({ min: 0, max: 9 }),
+});
+const asksMore = ({ pinnedTo, sensitive }: RunSpec): boolean => pinnedTo !== null || !sensitive;
+
+test('the next run is that of a look at all, whatever was said to those before it', () => {
+  let shown = 0;
+  const held = fc.array(fc.constantFrom(...TENANTS), { maxLength: 6 });
+  fc.assert(
+    fc.property(
+      fc.array(run, { maxLength: 40, size: 'max' }),
+      held,
+      fc.array(answer, { minLength: 1, maxLength: 40, size: 'max' }),
+      fc.subarray(LIMITED),
+      (changes, has, answers, full) => {
+        const clock = new FakeClock();
+        const limits = { ...NO_LIMITS, runs: 3 };
+        const get = (name: string) => (name === 'c' ? { weight: 2, limits } : undefined);
+        const shares = new FairShare({ tenants: { get, wayMsOn: () => 0 }, clock });
+        const isFull = (key: FunctionKey): boolean => full.some((taskId) => keyOf(taskId) === key);
+        const waiting = new RunQueue(shares, {
+          limited: ({ taskId }) => (LIMITED.includes(taskId) ? keyOf(taskId) : null),
+          isFull,
+        });
+        for (const [at, tenant] of has.entries()) shares.hold({ id: `held ${at}`, tenant }, 1 + at);
+        clock.advance(500);
+        let there = changes.map((each, at) => createRun(specOf({ ...each, id: `r${at}` }), null));
+        for (const each of there) waiting.put(each);
+
+        const closed: RunSpec[] = [];
+        const next = (most: number): Run | undefined => {
+          const mayBe = ({ spec }: Run): boolean =>
+            !isFull(keyOf(spec.taskId)) &&
+            (asksMore(spec) || leastWays(spec) <= most) &&
+            !closed.some((other) => asksAsMuch(spec, other));
+          const firsts = [...Map.groupBy(there.filter(mayBe), ({ spec }) => tenantOf(spec)).values()]
+            .flatMap((of) => of.sort(inOrder).slice(0, 1))
+            .filter(({ spec }) => shares.obstacle(spec) === null);
+          const compare = shares.order();
+          const byShare = (one: Run, other: Run): number =>
+            compare(shares.pathOf(tenantOf(one.spec)), shares.pathOf(tenantOf(other.spec))) ||
+            numberOf(one) - numberOf(other);
+          return firsts.sort(byShare)[0];
+        };
+
+        let most = 9;
+        const queue = waiting.queue(() => most);
+        let isHopeless = false;
+        for (const { is, most: left } of answers) {
+          const expected = next(most);
+          const found = queue.next(isHopeless);
+          assert.equal(found.value?.spec.id, expected?.spec.id);
+          if (found.done === true || expected === undefined) return;
+          shown += 1;
+          isHopeless = is === 'hopeless';
+          if (isHopeless) closed.push(expected.spec);
+          else there = there.filter((each) => each !== expected);
+          if (is === 'placed') {
+            waiting.leave(expected.spec.id);
+            shares.hold(expected.spec, expected.spec.ways);
+          }
+          most = left;
+        }
+        queue.return();
+        const placed = answers.filter(({ is }) => is === 'placed').length;
+        assert.equal(waiting.size, changes.length - placed);
+        assert.equal(
+          TENANTS.reduce((sum, tenant) => sum + waiting.within(tenant), 0),
+          waiting.size,
+        );
+      },
+    ),
+  );
+  assert.ok(shown > 200, `${shown} runs were shown`);
+});
+
+const numberOf = ({ spec }: Run): number => Number(spec.id.slice(1));
+
+function inOrder(one: Run, other: Run): number {
+  const urgency = (other.spec.priority ?? 0) - (one.spec.priority ?? 0);
+  const [soon, later] = [one.spec.startByMs ?? 1e9, other.spec.startByMs ?? 1e9];
+  return urgency || soon - later || numberOf(one) - numberOf(other);
+}
+
+/** Where there is no place for `other`, there is none for the run. */
+function asksAsMuch(spec: RunSpec, other: RunSpec): boolean {
+  if (!asksMore(other)) return !asksMore(spec) && spec.ways >= other.ways;
+  return (
+    spec.ways === other.ways &&
+    spec.sensitive === other.sensitive &&
+    JSON.stringify(spec.pinnedTo) === JSON.stringify(other.pinnedTo)
+  );
+}

@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { StateCheck } from '../../../node/service/status/state-check.ts';
+import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
+import { peerId } from '../../builders/nouns.ts';
+import { eventually } from '../../support/eventually.ts';
+import { spec, tablesWithTask } from '../state/fixtures.ts';
+
+const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
+
+/** A node that hears of the master what `master` says. */
+function nodeWith(master: () => StateCheck | null) {
+  const { tables, apply } = tablesWithTask();
+  const heard = (): ClusterDigest | null => {
+    const checksum = master()?.newest;
+    const digest = { term: 1, master: peerId('master'), commitIndex: 1, versions, queued: 0, running: 0 };
+    return { ...digest, ...(checksum && { checksum }) };
+  };
+  const check = new StateCheck({ changes: 10 }, { tables, heard });
+  check.start();
+  const run = (id: string): void => void apply({ type: 'run-create', spec: spec(id), assignment: null });
+  return { tables, check, run };
+}
+
+test('a long queue is checksummed less often', async (t) => {
+  const { tables, check, run } = nodeWith(() => null);
+  t.mock.getter(tables, 'queueLength', () => 20_000);
+  for (let id = 0; id < 45; id += 1) run(`r${id}`);
+  await eventually('a checksum', () => check.newest !== undefined);
+  assert.equal(check.newest?.number, 4);
+});
+
+test('tables are compared at the same change, also of a node that took over an image; others are told', async () => {
+  const master = nodeWith(() => null);
+  const same = nodeWith(() => master.check);
+  const other = nodeWith(() => master.check);
+  for (let id = 0; id < 15; id += 1) {
+    master.run(`r${id}`);
+    same.run(`r${id}`);
+    other.run(id === 3 ? 'another' : `r${id}`);
+  }
+  const all = [master, same, other];
+  await eventually('checksums', () => all.every(({ check }) => check.newest?.number === 1));
+  assert.deepEqual([same.check.trouble, /not the master's/.test(other.check.trouble ?? '')], [null, true]);
+
+  const restored = nodeWith(() => master.check);
+  const image = restored.tables.restore();
+  for (const chunk of master.tables.snapshot()) image.take(chunk);
+  image.finish();
+  for (let id = 15; id < 25; id += 1) for (const { run } of [master, restored]) run(`r${id}`);
+  await eventually('the next', () => [master, restored].every(({ check }) => check.newest?.number === 2));
+  assert.equal(restored.check.trouble, null);
+  assert.deepEqual(restored.check.newest, master.check.newest);
+  assert.equal(same.check.trouble, null, 'it is behind, and nothing is compared');
+});
