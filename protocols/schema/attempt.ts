@@ -57,6 +57,8 @@ export const Dispatch = Type.Object({
   outputs: Type.Optional(OutputPaths),
   network: FunctionSettings.properties.network,
   graceMs: FunctionSettings.properties.graceMs,
+  /** Absent: DEFAULT_SCALING. */
+  scaling: FunctionSettings.properties.scaling,
   build: Type.Optional(BuildStep),
   command: Command,
   inputSize: InputSize,

@@ -7,7 +7,7 @@ import { whole } from './fields.ts';
 /** The level of release 6155459, which advertises none. Earlier releases use another wire format and cannot connect. */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 2;
+export const SUPPORTED_LEVEL = 3;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -17,6 +17,7 @@ export const FEATURES = {
   arrays: { level: 2, title: 'arrays' },
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
   runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
+  instances: { level: 3, title: 'resident instances and direct invocations' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

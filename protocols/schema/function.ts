@@ -85,6 +85,23 @@ export const BuildStep = Type.Object({
 });
 export type BuildStep = Value<typeof BuildStep>;
 
+export const MAX_INSTANCES = 1000;
+
+export const Scaling = Type.Object({
+  minInstances: whole({ maximum: MAX_INSTANCES, description: 'Instances that stay resident without calls.' }),
+  maxInstances: whole({ minimum: 1, maximum: MAX_INSTANCES, description: 'Limit on resident instances.' }),
+  concurrency: whole({ minimum: 1, maximum: 1000, description: 'Simultaneous calls per instance.' }),
+  idleTimeoutMs: whole({ maximum: 86_400_000, description: 'Time without calls until an instance stops.' }),
+});
+export type Scaling = Value<typeof Scaling>;
+
+export const DEFAULT_SCALING: Scaling = {
+  minInstances: 0,
+  maxInstances: 100,
+  concurrency: 1,
+  idleTimeoutMs: 300_000,
+};
+
 export const FunctionSettings = Type.Object({
   args: Type.Optional(
     Type.String({
@@ -108,5 +125,7 @@ export const FunctionSettings = Type.Object({
   network: Type.Optional(Type.Boolean({ description: 'Whether the function has network access.' })),
   /** Time between SIGTERM and SIGKILL. Absent or 0: SIGKILL at once. */
   graceMs: Type.Optional(whole({ maximum: MAX_GRACE_MS })),
+  /** Absent: DEFAULT_SCALING. */
+  scaling: Type.Optional(Scaling),
 });
 export type FunctionSettings = Value<typeof FunctionSettings>;

@@ -1,0 +1,18 @@
+/** What the HTTP front ends use to invoke a function. Every method works from this node's own copy of the state. */
+import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Answer } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+
+export interface Invoker {
+  /**
+   * Finds a deployed handler by `NAME`, `NAME@VERSION` or task id in one tenant. Fails with NOT_FOUND, with CONFLICT if
+   * it has no handler, and with UNAVAILABLE once this node has been cut off from the cluster for too long.
+   */
+  resolve(reference: string, tenant: string): Promise<Answer<Task>>;
+  /**
+   * Executes the call at most once. After QUEUE_FULL or UNAVAILABLE it has not started. If its node is lost, the result
+   * is an error with the failure `crash`.
+   * @param isAbandoned whether the client has gone; checked before a queued call is sent
+   */
+  invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>>;
+}
