@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { BenchmarkRequest, RunRequest } from '../../../node/master/requests.ts';
 import { type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { aProfile, aResult, aRun, queuedRun } from './fake-backend.ts';
+import { aProfile, aResult, aRun, queuedRun } from './fixtures.ts';
 import { startRest, until } from './harness.ts';
 
 const body = { command: 'python3 -u', task_id: 't1', input_size: 1024 };

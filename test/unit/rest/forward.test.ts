@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { type Duplex, PassThrough, Readable } from 'node:stream';
 import { test } from 'node:test';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { aTask } from './fake-backend.ts';
+import { aTask } from './fixtures.ts';
 import { other, sendRaw, startRest, until } from './harness.ts';
 
 const RUN = '/controller/task/run';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { NOW } from './fake-backend.ts';
+import { NOW } from './fixtures.ts';
 import { other, startRest } from './harness.ts';
 
 test('the model: what is in use, its versions, who holds which, what was dropped', async () => {

@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { aTask, NOW } from './fake-backend.ts';
+import { aTask, NOW } from './fixtures.ts';
 import { startRest, until } from './harness.ts';
 
 test('tasks: newest first; one with its profiles; 404 with a sentence', async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { RunRequest } from '../../../node/master/requests.ts';
 import { specOf } from '../../builders/nouns.ts';
-import { aRun, aTask } from './fake-backend.ts';
+import { aRun, aTask } from './fixtures.ts';
 import { type Rest, startRest } from './harness.ts';
 
 const RUN = { command: 'python3', task_id: 't1', input_size: 1 };

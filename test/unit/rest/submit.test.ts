@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { aRun, queuedRun } from './fake-backend.ts';
+import { aRun, queuedRun } from './fixtures.ts';
 import { startRest } from './harness.ts';
 
 test('submit accepts with 202 and says where to look', async () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { NOW, SECRET_TOKEN } from './fake-backend.ts';
+import { NOW, SECRET_TOKEN } from './fixtures.ts';
 import { nobodyTrusted, other, startRest } from './harness.ts';
 
 const ID = tokenId('a token of a person');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { presentEvent } from '../../../node/rest/schemas/webhooks.ts';
-import { aRun } from './fake-backend.ts';
+import { aRun } from './fixtures.ts';
 import { startRest } from './harness.ts';
 
 const SECRET = 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw';

@@ -15,7 +15,7 @@ import type { Secret } from '../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../../builders/archives.ts';
 import { memberOf, peerId } from '../../../builders/nouns.ts';
-import { aProfile } from '../../rest/fake-backend.ts';
+import { aProfile } from '../../rest/fixtures.ts';
 import { tablesWithTask } from '../../state/fixtures.ts';
 
 const NODE = peerId('node-a');

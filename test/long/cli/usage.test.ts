@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import displayWidth from 'string-width';
+import { bundle, folder, fsched, serving } from './command-fixture.ts';
+
+describe('usage', () => {
+  const COMMANDS = [
+    '',
+    'start',
+    'status',
+    'top',
+    'peers',
+    'workers',
+    'workers add',
+    'workers remove',
+    'members',
+    'members transfer',
+    'drain',
+    'undrain',
+    'capacity',
+    'task',
+    'task upload',
+    'task list',
+    'task show',
+    'task limit',
+    'benchmark',
+    'run',
+    'submit',
+    'schedule',
+    'schedule add',
+    'schedule list',
+    'schedule show',
+    'schedule pause',
+    'schedule resume',
+    'schedule delete',
+    'webhook',
+    'webhook add',
+    'webhook list',
+    'webhook delete',
+    'runs',
+    'what-if',
+    'logs',
+    'watch',
+    'events',
+    'array',
+    'cancel',
+    'model',
+    'model explain',
+    'model select',
+    'model train',
+    'token',
+    'token create',
+    'token list',
+    'token revoke',
+    'token rotate',
+    'audit',
+    'inspect',
+    'config check',
+    'backup',
+    'restore',
+    'recover',
+    'demo',
+    'completion',
+  ];
+  for (const command of COMMANDS) {
+    test(`fsched ${command} --help fits 80 columns`, async () => {
+      const { exitCode, stdout } = await bundle.run([...command.split(' ').filter(Boolean), '--help']);
+      assert.equal(exitCode, 0);
+      assert.match(stdout, new RegExp(`^Usage: fsched ${command}`));
+      for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
+    });
+  }
+
+  for (const args of [
+    ['statsu'],
+    ['status', '--jsn'],
+    ['run', 'task'],
+    [],
+    ['run', 'sort', '-1'],
+    ['start', '--voters', '4'],
+    ['submit', 'sort', '--wait', '30'],
+  ]) {
+    test(`fsched ${args.join(' ')} ends with 2`, async () => {
+      const { exitCode, stdout, stderr } = await bundle.run(args);
+      assert.equal(exitCode, 2);
+      assert.equal(stdout, '');
+      assert.notEqual(stderr, '');
+      assert.doesNotMatch(stderr, /\n {4}at /);
+    });
+  }
+
+  test('names what was probably meant', async () => {
+    assert.match((await bundle.run(['statsu'])).stderr, /Did you mean status\?/);
+  });
+
+  test('config check tells all that is wrong at once, and ends with 2', async () => {
+    const file = join(folder, 'config.json');
+    await writeFile(file, '{"voters": 4, "quueLimit": 7}');
+    const { exitCode, stdout } = await bundle.run(['config', 'check', '--config', file]);
+    assert.equal(exitCode, 2);
+    assert.match(stdout, /^.*did you mean "queueLimit"\?\n"voters" in .*write 1, 3, 5 or 7.*\n$/);
+    await writeFile(file, '{"voters": 3}');
+    assert.equal((await bundle.run(['config', 'check', '--config', file])).exitCode, 0);
+  });
+
+  test('tells the version', async () => {
+    assert.match((await bundle.run(['--version'])).stdout, /^\d+\.\d+\.\d+\n$/);
+  });
+});
+
+describe('exit codes', () => {
+  test('3 and a sentence when no node answers', async () => {
+    const { exitCode, stderr } = await bundle.run(['status'], { FSCHED_API: 'http://127.0.0.1:1' });
+    assert.equal(exitCode, 3);
+    assert.match(stderr, /^fsched: no node answers at http:\/\/127\.0\.0\.1:1 .*"fsched start".*\n$/);
+  });
+
+  test('3 when something else than a node answers', async () => {
+    const { exitCode, stderr } = await fsched(['runs'], { 'GET /runs': [200, '<html>'] });
+    assert.equal(exitCode, 3);
+    assert.match(stderr, /is no fsched node/);
+  });
+
+  test('waits as long as a node says that is asked too often, and only then', async () => {
+    await using server = await serving((_request, response) => {
+      const limited = JSON.stringify({ message: 'too many requests', code: 'RATE_LIMITED' });
+      if (server.asked === 1) response.writeHead(429, { 'retry-after': '0' }).end(limited);
+      else response.end(JSON.stringify({ runs: [] }));
+    });
+    assert.equal((await bundle.run(['runs', '--api', server.url])).exitCode, 0);
+    assert.equal(server.asked, 2);
+    const full = await fsched(['runs'], { 'GET /runs': [429, { message: 'full', code: 'QUEUE_FULL' }] });
+    assert.equal(full.exitCode, 5);
+    assert.equal(full.seen.length, 1);
+  });
+
+  const refusals: readonly (readonly [number, string, number])[] = [
+    [400, 'BAD_REQUEST', 5],
+    [401, 'UNAUTHORIZED', 5],
+    [404, 'NOT_FOUND', 6],
+    [409, 'CONFLICT', 5],
+    [422, 'UNPROCESSABLE', 1],
+    [429, 'QUEUE_FULL', 5],
+    [500, 'INTERNAL', 8],
+    [503, 'NO_MASTER', 4],
+  ];
+  for (const [status, code, expected] of refusals) {
+    test(`${expected} for ${status} ${code}, with the node's message`, async () => {
+      const { exitCode, stderr } = await fsched(['model'], {
+        'GET /predictor/model': [status, { message: 'Do this.', code }],
+      });
+      assert.equal(exitCode, expected);
+      assert.equal(stderr, 'fsched: Do this.\n');
+    });
+  }
+
+  test('7 when the answer takes too long', async () => {
+    const { exitCode, stderr } = await fsched(['model', '--timeout', '100ms'], {
+      'GET /predictor/model': 'silence',
+    });
+    assert.equal(exitCode, 7);
+    assert.match(stderr, /within 100 ms/);
+  });
+});

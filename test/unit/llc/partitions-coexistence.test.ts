@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { freeWaysOf, lookAgain, Rig, take } from './partitions-rig.ts';
+
+describe('other programs', () => {
+  test('keep their groups and their ways', async () => {
+    await using rig = new Rig();
+    await rig.fs.mkdir('theirs');
+    await rig.fs.write('theirs/schemata', 'L3:0=f\n');
+    await rig.fs.mkdir('watcher');
+    const node = await rig.node();
+    const lease = await take(rig, node, { ways: 4 });
+    assert.equal((lease.mask ?? 0) & 0xf, 0);
+    assert.equal(freeWaysOf(node, 0), 2);
+    const { domains } = node.view();
+    assert.deepEqual(
+      domains.map(({ masks }) => masks.foreign),
+      [0xf, 0],
+      'who chose no ways holds none',
+    );
+    await node.release(lease);
+    assert.equal(await rig.mask(''), 0xff0, 'root gets no ways that they hold');
+    assert.equal(await rig.mask('theirs'), 0xf);
+    assert.deepEqual(await rig.groups(), ['theirs', 'watcher']);
+  });
+
+  test('may be exclusive', async () => {
+    await using rig = new Rig();
+    await rig.fs.mkdir('theirs');
+    await rig.fs.write('theirs/schemata', 'L3:0=f;8=f\n');
+    await rig.fs.write('schemata', 'L3:0=ff0;8=ff0\n');
+    await rig.fs.write('theirs/mode', 'exclusive\n');
+    await rig.fs.mkdir('default');
+    const node = await rig.node();
+    const lease = await take(rig, node, { ways: 6 });
+    assert.equal(lease.mask, 0x3f0);
+    assert.equal(lease.enforcement, 'enforced');
+    await node.release(lease);
+    assert.equal(await rig.mask(''), 0xff0);
+  });
+
+  test('that take ways of ours make us move', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const lease = await take(rig, node, { ways: 4 });
+    await node.enter(lease, rig.processes.fork());
+    await rig.fs.mkdir('theirs');
+    await rig.fs.write('theirs/schemata', 'L3:0=3\n');
+    await node.maintain();
+    assert.equal((lease.mask ?? 0) & 0x3, 0);
+    assert.equal(await rig.mask(lease.group ?? ''), lease.mask);
+    assert.equal(lease.enforcement, 'enforced');
+    await rig.fs.write('theirs/schemata', 'L3:0=1ff\n');
+    await node.maintain();
+    assert.equal(lease.enforcement, 'unenforced');
+    assert.match(lease.reason ?? '', /another program took its ways/);
+    assert.deepEqual(await rig.groups(), ['theirs']);
+  });
+
+  test('that hold all classes of service leave the pool, or nothing', async () => {
+    await using rig = new Rig({ machine: { closids: 3 } });
+    await rig.fs.mkdir('one');
+    const node = await rig.node();
+    const shared = await take(rig, node);
+    assert.equal(shared.enforcement, 'shared');
+    await node.release(shared);
+    await rig.fs.mkdir('two');
+    const bare = await take(rig, node);
+    assert.equal(bare.enforcement, 'unenforced');
+    assert.match(bare.reason ?? '', /classes of service/);
+    assert.equal(bare.group, null);
+    assert.equal(freeWaysOf(node, 0), 8, 'its ways count all the same');
+    assert.ok(rig.log.some(({ level }) => level === 'warn'));
+  });
+
+  test('that remove a group of ours are found out, at entering or later', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const [a, b, c] = [
+      await take(rig, node),
+      await take(rig, node),
+      await take(rig, node, { sensitive: false }),
+    ];
+    await rig.fs.rmdir(a.group ?? '');
+    const standing = await node.enter(a, rig.processes.fork());
+    assert.equal(standing.enforcement, 'unenforced');
+    assert.match(standing.reason ?? '', /removed/);
+    assert.equal(a.group, null);
+    await node.enter(b, rig.processes.fork());
+    await node.enter(c, rig.processes.fork());
+    await rig.fs.rmdir(b.group ?? '');
+    await rig.fs.rmdir(c.group ?? '');
+    await node.maintain();
+    assert.deepEqual([b.recorded.enforcement, c.recorded.enforcement], ['unenforced', 'unenforced']);
+    for (const lease of [a, b, c]) await node.release(lease);
+    assert.equal(freeWaysOf(node, 0), 10);
+  });
+
+  test('that change a mask or take a thread out are found out', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const [a, b] = [await take(rig, node), await take(rig, node)];
+    const pid = rig.processes.fork();
+    await node.enter(b, pid);
+    await rig.fs.write(`${a.group}/schemata`, 'L3:0=fff\n');
+    assert.equal((await node.enter(a, rig.processes.fork())).enforcement, 'unenforced');
+    assert.match(a.reason ?? '', /mask fff, not 3/);
+    await rig.fs.write('tasks', `${pid}\n`);
+    await node.maintain();
+    assert.match(b.recorded.reason ?? '', new RegExp(`threads ${pid} of the run are outside`));
+  });
+
+  test('that take out what a sandbox started are found out, by one look at all processes', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const [own, shared] = [await take(rig, node), await take(rig, node, { sensitive: false })];
+    const programs: number[] = [];
+    for (const lease of [own, shared]) {
+      const sandbox = rig.processes.fork();
+      await node.enter(lease, sandbox);
+      programs.push(rig.processes.fork(rig.processes.fork(sandbox)));
+    }
+    const before = rig.looks;
+    await node.maintain();
+    assert.equal(rig.looks, before + 1);
+    assert.deepEqual([own.enforcement, shared.enforcement], ['enforced', 'shared']);
+    for (const program of programs) await rig.fs.write('tasks', `${program}\n`);
+    await node.maintain();
+    for (const [index, { recorded }] of [own, shared].entries())
+      assert.equal(recorded.reason, `threads ${programs[index]} of the run are outside of its group`);
+  });
+});
+
+describe('two nodes on one machine', () => {
+  test('share it without touching each other', async () => {
+    await using rig = new Rig();
+    const [a, b] = [await rig.node('node-a'), await rig.node('node-b')];
+    const one = await take(rig, a, { ways: 4 });
+    const two = await take(rig, b, { ways: 4 });
+    assert.deepEqual([one.enforcement, two.enforcement], ['enforced', 'enforced']);
+    assert.equal((one.mask ?? 0) & (two.mask ?? 0), 0);
+    assert.equal((await lookAgain(a, one)).enforcement, 'enforced');
+    await a.release(one);
+    assert.equal((await rig.mask('')) & (two.mask ?? 0), 0, 'root keeps off the other node');
+    await b.release(two);
+    assert.equal(await rig.mask(''), 0xfff);
+  });
+
+  test('the one that starts later leaves root as it was before both', async () => {
+    await using rig = new Rig();
+    const a = await rig.node('node-a');
+    await take(rig, a, { ways: 4 });
+    const b = await rig.node('node-b');
+    await take(rig, b, { ways: 4 });
+    await a.stop();
+    await b.stop();
+    assert.deepEqual([await rig.groups(), await rig.mask('', 0), await rig.mask('', 8)], [[], 0xfff, 0xfff]);
+  });
+});

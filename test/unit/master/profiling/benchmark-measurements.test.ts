@@ -1,0 +1,218 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import type { Measure } from '../../../../protocols/schema/task.ts';
+import { memberOf, peerId } from '../../../builders/nouns.ts';
+import { TASK } from '../../state/fixtures.ts';
+import { Bench, CACHEGRIND, DOMAIN, type Ending, message, tellCurve } from './benchmark-fixture.ts';
+
+test('the pages that the program got by itself stand in the profile of that size', async () => {
+  const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] });
+  bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
+  bench.carryOut = (measure, size) => ({
+    ...tellCurve(measure),
+    pages: measure === null ? 30 * size : 9000,
+  });
+  const answer = await bench.benchmark({ inputSize: 10 });
+  assert.ok(answer.ok);
+  const profiles = bench.state.tables.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
+  assert.deepEqual(new Map(profiles as [number, number][]).get(10), 300);
+  assert.equal(new Map(profiles as [number, number][]).get(5), 150);
+});
+
+describe('what a miss costs that was simulated', () => {
+  const all = ['resctrl', ...CACHEGRIND];
+  const carryOut = (measure: Measure | null): Ending => ({
+    ...tellCurve(measure),
+    ...(measure?.profiler === 'resctrl' && { enforcement: 'enforced', seconds: 4 / measure.ways }),
+  });
+  const request = { profiler: 'cachegrind', inputSize: 1 } as const;
+
+  test('is told by two runs in held ways, a small profile of their own', async () => {
+    const bench = new Bench({ a: all });
+    bench.carryOut = carryOut;
+    const answer = await bench.benchmark(request);
+    assert.ok(answer.ok && answer.value.profiler === 'cachegrind', message(answer));
+    assert.deepEqual(bench.measured, [null, 20, 1, 16]);
+    assert.deepEqual(
+      bench.plans.slice(2).map(({ ways }) => ways),
+      [1, 16],
+      'the real ones are reserved',
+    );
+    const known = bench.state.tables.profiles(TASK.id).find(({ profiler }) => profiler === 'resctrl');
+    assert.deepEqual(known?.points, [
+      { ways: 1, seconds: [4] },
+      { ways: 16, seconds: [0.25] },
+    ]);
+    assert.match(known?.note ?? '', /what a miss costs/);
+    bench.plans.length = 0;
+    assert.ok((await bench.benchmark(request)).ok);
+    assert.deepEqual(bench.measured, [null, 20], 'it is known now');
+  });
+
+  test('is left out where nothing holds ways, others use the cache, or one execution was allowed', async () => {
+    const [unheld, busy, frugal] = [
+      new Bench({ a: CACHEGRIND }),
+      new Bench({ a: all }),
+      new Bench({ a: all }),
+    ];
+    busy.domains = [{ ...DOMAIN, freeWays: 15 }];
+    for (const bench of [unheld, busy, frugal]) {
+      bench.carryOut = carryOut;
+      assert.ok((await bench.benchmark({ ...request, ...(bench === frugal && { executions: 1 }) })).ok);
+      assert.deepEqual(bench.measured, [null, 20]);
+    }
+  });
+
+  test('stays unknown when one of them fails, and the benchmark succeeds', async () => {
+    const bench = new Bench({ a: all });
+    bench.carryOut = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
+    assert.ok((await bench.benchmark(request)).ok);
+    assert.deepEqual(
+      bench.state.tables.profiles(TASK.id).map(({ profiler }) => profiler),
+      ['cachegrind'],
+    );
+  });
+});
+
+describe('half the input size', () => {
+  const setUp = (): Bench => {
+    const bench = new Bench({ a: CACHEGRIND });
+    bench.carryOut = tellCurve;
+    return bench;
+  };
+  const kept = ({ state }: Bench): string[] =>
+    state.tables.profiles(TASK.id).map(({ inputSize, profiler }) => `${inputSize} ${profiler}`);
+
+  test('is measured by one more execution, and is a profile of its own', async () => {
+    const bench = setUp();
+    const answer = await bench.benchmark({ inputSize: 701 });
+    assert.ok(answer.ok, message(answer));
+    assert.deepEqual([answer.value.inputSize, answer.value.note], [701, null]);
+    assert.deepEqual(bench.sizes, [701, 701, 350, 350]);
+    assert.deepEqual(bench.measured, [null, 20, null, 20]);
+    const [asked, half] = bench.state.tables.profiles(TASK.id);
+    assert.deepEqual(asked, answer.value);
+    assert.deepEqual(half, { ...answer.value, inputSize: 350 });
+  });
+
+  test('is left out where only one execution was allowed, or it took several to know the curve', async () => {
+    const one = setUp();
+    assert.ok((await one.benchmark({ executions: 1 })).ok);
+    assert.deepEqual(one.sizes, [5, 5]);
+    const two = setUp();
+    assert.ok((await two.benchmark({ executions: 2 })).ok);
+    assert.deepEqual(two.sizes, [5, 5, 2, 2]);
+    const several = new Bench();
+    assert.ok((await several.benchmark()).ok);
+    assert.deepEqual(new Set(several.sizes), new Set([5]));
+  });
+
+  test('is left out where the command names the size, too', async () => {
+    for (const [command, isHalved] of [
+      ['./task --size=700', false],
+      ['./task 700', false],
+      ['./task 7000 x700', true],
+    ] as const) {
+      const bench = setUp();
+      assert.ok((await bench.benchmark({ inputSize: 700, command })).ok);
+      assert.equal(bench.sizes.includes(350), isHalved, command);
+    }
+  });
+
+  test('is left alone where it was measured as well or better', async () => {
+    for (const [profiler, isHalved] of [
+      ['resctrl', false],
+      ['cachegrind', false],
+      ['wallclock', true],
+    ] as const) {
+      const bench = setUp();
+      const first = await bench.benchmark({ inputSize: 1 });
+      assert.ok(first.ok);
+      const known = { ...first.value, inputSize: 350, profiler };
+      bench.state.apply({ type: 'profile-put', profile: known });
+      bench.sizes.length = 0;
+      assert.ok((await bench.benchmark({ inputSize: 700 })).ok);
+      assert.equal(bench.sizes.includes(350), isHalved, profiler);
+      // Or by somebody else, while it was being measured.
+      const raced = setUp();
+      raced.carryOut = (measure, inputSize) => {
+        if (inputSize === 350) raced.state.apply({ type: 'profile-put', profile: known });
+        return tellCurve(measure);
+      };
+      assert.ok((await raced.benchmark({ inputSize: 700 })).ok);
+      const last = isHalved
+        ? ['350 wallclock', '700 cachegrind', '350 cachegrind']
+        : [`350 ${profiler}`, '700 cachegrind'];
+      assert.deepEqual(kept(raced), last);
+    }
+  });
+
+  test('that fails is a remark in the profile of the size that was asked for', async () => {
+    const bench = setUp();
+    bench.carryOut = (measure, inputSize) =>
+      inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : tellCurve(measure);
+    const answer = await bench.benchmark({ inputSize: 700 });
+    assert.ok(answer.ok, message(answer));
+    assert.match(
+      answer.value.note ?? '',
+      /^half the input size was not measured: .*an even number is needed/,
+    );
+    assert.deepEqual(kept(bench), ['700 cachegrind']);
+  });
+
+  test('a client that goes away meanwhile cancels the benchmark: nothing is kept', async () => {
+    const bench = setUp();
+    const client = new AbortController();
+    bench.carryOut = (measure, inputSize) => {
+      if (inputSize !== 350) return tellCurve(measure);
+      setImmediate(() => client.abort());
+      return 'never';
+    };
+    const answer = await bench.benchmark({ inputSize: 700 }, client.signal);
+    assert.match(message(answer), /went away/);
+    assert.deepEqual([bench.cancelled, kept(bench)], [['run3'], []]);
+  });
+});
+
+describe('the memory bandwidth of a point', () => {
+  const bandwidths = async (bench: Bench): Promise<unknown[]> => {
+    const answer = await bench.benchmark();
+    assert.ok(answer.ok, message(answer));
+    assert.deepEqual(bench.state.tables.profiles(TASK.id), [answer.value], 'as it is kept');
+    return answer.value.points.map((point) => [point.ways, point.bandwidthBytesPerSecond]);
+  };
+
+  test('by resctrl is the median of what the counters said', async () => {
+    const bench = new Bench({ a: ['resctrl'] });
+    const said = [70, 10, undefined, 30, 90, 20, 80];
+    bench.carryOut = () => {
+      const bandwidth = said[bench.plans.length - 1];
+      return { enforcement: 'enforced', ...(bandwidth !== undefined && { bandwidth }) };
+    };
+    assert.deepEqual(bench.measured, []);
+    // Of [null, 16, 1, 1, 16, 1, 16]; the first is no part of the profile.
+    assert.deepEqual(await bandwidths(bench), [
+      [1, 25],
+      [16, 80],
+    ]);
+  });
+
+  test('by cachegrind is its misses in the time that the program takes by itself', async () => {
+    const bench = new Bench();
+    bench.carryOut = (measure) =>
+      measure ? { seconds: 50, llMisses: measure.ways < 20 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };
+    assert.deepEqual(await bandwidths(bench), [
+      [1, 384_000],
+      [20, 128_000],
+    ]);
+  });
+
+  test('is left out where nobody counts', async () => {
+    const timed = new Bench({ a: ['wallclock'] });
+    timed.carryOut = () => ({ bandwidth: 7 });
+    assert.deepEqual(await bandwidths(timed), [
+      [1, undefined],
+      [16, undefined],
+    ]);
+  });
+});

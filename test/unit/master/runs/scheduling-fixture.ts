@@ -1,0 +1,103 @@
+/** A scheduling loop with fake workers and a fake clock. */
+
+import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
+import { Reconciler } from '../../../../node/master/runs/reconciler.ts';
+import {
+  SchedulingLoop,
+  type SchedulingLoopDependencies,
+} from '../../../../node/master/runs/scheduling-loop.ts';
+import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import type { Mesh } from '../../../../node/mesh/types.ts';
+import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
+import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { emptyVault } from '../../../support/empty-vault.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { tablesWithTask } from '../../state/fixtures.ts';
+
+export const [NODE_A, NODE_B] = [peerId('node-a'), peerId('node-b')];
+
+export function notice(node: string, ways = 16, cpus = 4): CapacityNotice {
+  const ids = Array.from({ length: cpus }, (_, i) => i);
+  return noticeOf(node, { cpus, domains: [domainOf({ cpus: ids, ways, freeWays: ways, wayBytes: 1 })] });
+}
+
+/** A scheduler over real tables; every proposal is applied at once, as if a majority had it. */
+export function setUp(
+  options: {
+    readonly queueLimit?: number;
+    readonly nodes?: readonly CapacityNotice[];
+    readonly open?: typeof emptyVault.open;
+    readonly expected?: SchedulingLoopDependencies['expected'];
+  } = {},
+) {
+  const { tables, apply } = tablesWithTask();
+  const clock = new FakeClock();
+  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const nodes = options.nodes ?? [notice(NODE_A)];
+  for (const node of nodes) {
+    board.hear(node);
+    const member = memberOf(node.node);
+    apply({ type: 'member-put', member });
+  }
+  const calls: { readonly to: string; readonly request: ControlRequest }[] = [];
+  const answers = new Map<string, (request: ControlRequest) => ControlResponse | null>();
+  const call: Mesh['call'] = async (to, request) => {
+    calls.push({ to, request });
+    const answer = answers.get(to)?.(request) ?? (answers.has(to) ? null : ({ type: 'ok' } as const));
+    return answer ? succeed(answer) : fail({ code: 'UNREACHABLE', message: 'no route' });
+  };
+  const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
+  const dispatcher = new Dispatcher({
+    tables,
+    board,
+    propose,
+    call,
+    vault: { ...emptyVault, ...(options.open && { open: options.open }) },
+    slowdowns: (_run, ways, cache) => [ways, cache.ways],
+    waiting: () => 0,
+    term: () => 1,
+    clock,
+    logger: silentLogger,
+  });
+  const random = { next: () => 0.5, id: () => 'id' };
+  const scheduler = new SchedulingLoop(
+    { queueLimit: options.queueLimit ?? 10 },
+    {
+      ...{
+        self: NODE_A,
+        consensus: { status: () => emptyStatus(NODE_A) },
+        tables,
+        board,
+        dispatcher,
+        propose,
+      },
+      expected: options.expected ?? (() => null),
+      ...{ term: () => 1, clock, random, logger: silentLogger },
+    },
+  );
+  const reconciler = new Reconciler({
+    ...{ tables, board, dispatcher, call },
+    ...{ term: () => 1, clock, logger: silentLogger },
+  });
+  const dispatched = (): string[] =>
+    calls.flatMap(({ to, request }) =>
+      request.type === 'dispatch' ? [`${request.dispatch.runId}@${to}`] : [],
+    );
+  const hearAll = (): void => {
+    for (const [i, node] of nodes.entries())
+      board.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
+  };
+  scheduler.start();
+  return { tables, apply, board, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
+}
+
+/** Makes its domain the best fit for whatever comes. */
+export const hungry = (domain: CapacityNotice['domains'][number]): CapacityNotice['domains'][number] => ({
+  ...domain,
+  ways: 63,
+  freeWays: 63,
+});

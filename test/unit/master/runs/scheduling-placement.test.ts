@@ -1,0 +1,272 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
+import type { RunSpec } from '../../../../protocols/schema/run.ts';
+import { memberOf, peerId, profileOf, resultOf } from '../../../builders/nouns.ts';
+import { settled } from '../../../support/fake-clock.ts';
+import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
+
+test('a run waits for a node with the labels that it requires, and others pass', async () => {
+  const { scheduler, tables, hearAll, clock } = setUp({
+    nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['ssd', 'gpu=a100'] }],
+  });
+  const placed = async (id: string, requires?: readonly string[]) => {
+    await scheduler.admit(spec(id, { ways: 9, createdAtMs: clock.nowMs(), ...(requires && { requires }) }));
+    return tables.run(id)?.assignment?.node;
+  };
+  assert.equal(await placed('r1', ['gpu=a100', 'ssd']), NODE_B);
+  assert.equal(await placed('r2', ['gpu=a100']), undefined);
+  assert.equal(await placed('r3', ['gpu=h100']), undefined);
+  assert.equal(await placed('r4'), NODE_A);
+  const why = (id: string) => scheduler.waitOf(tables.run(id) ?? assert.fail())?.why ?? '';
+  assert.match(why('r2'), /needs 9 ways .* has 7 ways/);
+  assert.equal(why('r3'), 'no node with the label gpu=h100 takes runs now');
+  hearAll();
+});
+
+describe('memory and CPUs that a run needs', () => {
+  const GIB = 1024 ** 3;
+  const told = (node: string, more: Partial<CapacityNotice> = {}): CapacityNotice => ({
+    ...notice(node),
+    ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, ...more },
+  });
+  const states = ({ tables }: ReturnType<typeof setUp>, ...ids: string[]) =>
+    ids.map((id) => tables.run(id)?.assignment?.node ?? tables.run(id)?.state);
+
+  test('are kept for it until it is over, and the others have the rest', async () => {
+    const bench = setUp({ nodes: [told(NODE_A)] });
+    const { scheduler, apply, clock } = bench;
+    const memory = (id: string, gib: number) =>
+      spec(id, { ways: 1, needs: { memoryBytes: gib * GIB }, createdAtMs: clock.nowMs() });
+    for (const run of [memory('r1', 5), memory('r2', 5), memory('r3', 4)]) await scheduler.admit(run);
+    assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, 'queued', NODE_A]);
+    const waits = scheduler.waitOf(bench.tables.run('r2') as never);
+    assert.match(waits?.why ?? '', /needs 1 ways and a CPU and 5 GiB of memory, .* and 0 B of memory free/);
+    apply(finish('r1'));
+    await settled();
+    scheduler.pump();
+    assert.deepEqual(states(bench, 'r2'), [NODE_A]);
+  });
+
+  test('count against those who ask for nothing, too', async () => {
+    const bench = setUp({ nodes: [told(NODE_A)] });
+    await bench.scheduler.admit(spec('r1', { ways: 1, needs: { cpus: 3 } }));
+    for (const id of ['r2', 'r3']) await bench.scheduler.admit(spec(id, { ways: 1 }));
+    assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, NODE_A, 'queued']);
+  });
+
+  test('are looked for where a run may have so much', async () => {
+    const bench = setUp({ nodes: [told(NODE_A, { mostMemoryBytes: 2 * GIB }), told(NODE_B)] });
+    for (const id of ['r1', 'r2', 'r3'])
+      await bench.scheduler.admit(spec(id, { ways: 1, needs: { memoryBytes: 4 * GIB } }));
+    assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_B, NODE_B, 'queued']);
+    await bench.scheduler.admit(spec('r4', { needs: { memoryBytes: 20 * GIB } }));
+    const waits = bench.scheduler.waitOf(bench.tables.run('r4') as never);
+    assert.match(waits?.why ?? '', /no node .* could give it a CPU and 20 GiB of memory/);
+  });
+
+  test('come to a run that waits for long, though small ones go on', async () => {
+    const bench = setUp({ nodes: [told(NODE_A)], queueLimit: 100 });
+    const { scheduler, apply, clock, hearAll } = bench;
+    for (const id of ['s1', 's2', 's3', 's4']) await scheduler.admit(spec(id, { ways: 1 }));
+    await scheduler.admit(spec('large', { ways: 1, needs: { cpus: 4 }, createdAtMs: clock.nowMs() }));
+    for (let i = 5; i < 40 && bench.tables.run('large')?.state === 'queued'; i++) {
+      await scheduler.admit(spec(`s${i}`, { ways: 1, createdAtMs: clock.nowMs() }));
+      clock.advance(1_000);
+      hearAll();
+      apply(finish(`s${i - 4}`));
+      await settled();
+      scheduler.pump(true);
+    }
+    assert.deepEqual(states(bench, 'large'), [NODE_A]);
+  });
+});
+
+describe('of the nodes that have room', () => {
+  function twoNodes() {
+    const bench = setUp({
+      nodes: [
+        { ...notice(NODE_A), labels: ['a'] },
+        { ...notice(NODE_B), labels: ['b', 'ssd'] },
+      ],
+    });
+    let made = 0;
+    /** @returns a letter for the node of each; a dash: it waits */
+    const place = async (count: number, wish: Partial<RunSpec>): Promise<string> => {
+      let letters = '';
+      while (letters.length < count) {
+        await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
+        const node = bench.tables.run(`r${made}`)?.assignment?.node;
+        letters += node === undefined ? '-' : node === NODE_A ? 'a' : 'b';
+      }
+      return letters;
+    };
+    /** One after the other, rather on the first node. */
+    const take = async (...times: number[]): Promise<string> => {
+      const llc = { ways: 16, wayBytes: 1, cpuModel: 'any' };
+      let letters = '';
+      for (const seconds of times) {
+        letters += await place(1, { prefers: ['a'] });
+        bench.apply({ ...finish(`r${made}`), result: resultOf({ llc, executionTimeNs: seconds * 1e9 }) });
+      }
+      return letters;
+    };
+    return { ...bench, place, take };
+  }
+
+  test('a run takes the one with most of the labels that it prefers, and waits for none', async () => {
+    assert.equal(await twoNodes().place(5, { prefers: ['a'], spread: true }), 'aaaab');
+    assert.equal(await twoNodes().place(9, { prefers: ['a', 'b', 'ssd'] }), 'bbbbaaaa-');
+  });
+
+  test('runs that are spread take the one with the fewest of them, and others fill one first', async () => {
+    assert.match(await twoNodes().place(4, {}), /aaaa|bbbb/);
+    assert.match(await twoNodes().place(6, { spread: true }), /^(ab|ba){3}$/);
+    const { place, apply } = twoNodes();
+    await place(3, { spread: true, prefers: ['a'] });
+    await place(2, { spread: true, prefers: ['b'] });
+    for (const id of ['r1', 'r2', 'r3']) apply(finish(id));
+    assert.equal(await place(2, { spread: true }), 'aa', 'those that are over do not count');
+  });
+
+  test('one that has slowed down is filled last, and tried again after five minutes', async () => {
+    const { take, place, clock, hearAll } = twoNodes();
+    await take(...Array<number>(16).fill(1));
+    assert.equal(await take(5, 5, 1, 5, 5, 5, 5, 1), 'aaaaaaab');
+    clock.advance(301_000);
+    hearAll();
+    assert.equal(await take(5, 1), 'ab');
+    assert.equal(await place(5, {}), 'bbbba');
+  });
+
+  test('none has slowed down for some milliseconds more', async () => {
+    const times = [...Array<number>(16).fill(0.002), ...Array<number>(6).fill(0.05)];
+    assert.doesNotMatch(await twoNodes().take(...times), /b/);
+  });
+});
+
+/** Nodes named a, b and so on. */
+function named(...changes: readonly Partial<CapacityNotice>[]) {
+  const nodes = changes.map((each, at) => {
+    const name = String.fromCharCode(97 + at);
+    return { ...notice(peerId(name)), name, labels: [name], memoryBytes: 2 ** 30, ...each };
+  });
+  const bench = setUp({ nodes });
+  for (const { node, name } of nodes)
+    bench.apply({ type: 'member-put', member: { ...memberOf(node), name } });
+  let made = 0;
+  /** @returns why it has its node, or why it waits */
+  const place = async (wish: Partial<RunSpec> = {}): Promise<string> => {
+    const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
+    assert.ok(answer.ok);
+    return answer.value.assignment?.reason ?? bench.scheduler.waitOf(answer.value)?.why ?? '';
+  };
+  return { ...bench, nodes, place };
+}
+
+describe('why a run has its node', () => {
+  const having = (ways: number, cpus = 4) => ({ domains: notice(NODE_A, ways, cpus).domains });
+
+  test('tells what each of the others lacked', async () => {
+    const { place } = named(having(8), {}, having(16, 1), { takesRuns: false }, { memoryBytes: 1 }, {});
+    await place({ requires: ['b'], ways: 14 });
+    assert.equal(
+      await place({ requires: ['c'] }),
+      'c had room for it; a, b, e, f lacked a label that it requires; d took no runs',
+    );
+    assert.deepEqual((await place({ ways: 4, needs: { memoryBytes: 2 ** 24 } })).split('; '), [
+      'a had room for it',
+      'b had too few ways free',
+      'c had no CPU free',
+      'd took no runs',
+      'e had too little memory for it',
+      'f had more ways free, which are left for larger runs',
+    ]);
+  });
+
+  test('tells what spoke against those with room', async () => {
+    const { place } = named({}, {});
+    assert.match(await place(), /; . had room as well$/);
+    assert.match(await place({ prefers: ['a'], spread: true }), /; b lacked a label that it prefers$/);
+    assert.match(await place({ spread: true }), /; a had more runs of its task$/);
+  });
+
+  test('is short however many there are', async () => {
+    assert.match(await named(...Array(20).fill({})).place(), /; nothing is kept of 13 other nodes$/);
+  });
+});
+
+describe('a node that says that it lacks an interpreter', () => {
+  const ruby = { command: 'ruby -w', ways: 16 };
+
+  test('gets none of its runs until it has it, and others meanwhile', async () => {
+    const { place, scheduler, apply, board, nodes, tables } = named({}, { missingInterpreters: ['ruby'] });
+    assert.equal(await place(ruby), 'a had room for it; b could not start its program');
+    assert.equal(scheduler.trouble, null);
+    apply(finish('r1'));
+    assert.match(scheduler.trouble ?? '', /^b can't start ruby, and others can: /);
+    await place(ruby);
+    assert.match(await place(ruby), /LLC domain 0 of a, has 0 ways/);
+    assert.match(await place({ ways: 16 }), /^b had room/);
+    apply(finish('r4'));
+    board.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
+    scheduler.pump();
+    assert.deepEqual([tables.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
+  });
+
+  test('is no trouble once it is removed', async () => {
+    const { place, scheduler, apply } = named({}, { missingInterpreters: ['ruby'] });
+    await place(ruby);
+    apply(finish('r1'));
+    assert.notEqual(scheduler.trouble, null);
+    assert.ok(apply({ type: 'member-remove', id: peerId('b'), atMs: 1 }).ok);
+    assert.equal(scheduler.trouble, null);
+  });
+
+  test('gets those that can go nowhere else: they fail there and say why, rather than wait for ever', async () => {
+    const { place } = named({}, { missingInterpreters: ['ruby'] });
+    assert.match(await place({ ...ruby, requires: ['b'] }), /^b had room/);
+  });
+});
+
+test('runs that move much memory with their ways go apart, and others fill one node first', async () => {
+  const { place, apply } = named({}, {});
+  const points = [
+    { ways: 1, seconds: [2], bandwidthBytesPerSecond: 8e9 },
+    { ways: 4, seconds: [1], bandwidthBytesPerSecond: 1e8 },
+  ];
+  apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, points }) });
+  await place({ prefers: ['a'] });
+  assert.match(await place({ ways: 4 }), /^a had room/);
+  assert.equal(await place(), 'b had room for it; a had more memory traffic');
+  await place({ prefers: ['a'] });
+  for (const id of ['r1', 'r4']) apply(finish(id));
+  assert.equal(await place(), 'a had room for it; b had more memory traffic');
+});
+
+test('a run that wants more ways than a domain has starts as soon as that is empty', async () => {
+  const { scheduler, tables, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
+  for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 16 }));
+  apply(finish('r1'));
+  scheduler.pump();
+  assert.equal(tables.run('r2')?.assignment?.ways, 8);
+});
+
+test('of several that would share only so many start as there are CPUs, and are told that they share', async () => {
+  const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
+  const { scheduler, tables, apply } = setUp({
+    nodes: [{ ...notice(NODE_A, 16, 2) }],
+    expected: () => ({ believed: { slowdown, quantiles: [] } }),
+  });
+  const ids = ['r1', 'r2', 'r3'];
+  await scheduler.admit(spec('whole', { ways: 16 }));
+  for (const id of ids) await scheduler.admit(spec(id, { ways: 16, yields: true }));
+  apply(finish('whole'));
+  scheduler.pump();
+  assert.deepEqual(
+    ids.map((id) => tables.run(id)?.state),
+    ['assigned', 'assigned', 'queued'],
+  );
+  assert.match(tables.run('r2')?.assignment?.reason ?? '', /more gets done there by sharing/);
+});

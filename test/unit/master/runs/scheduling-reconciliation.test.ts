@@ -1,0 +1,201 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import fc from 'fast-check';
+import { NODE_LOST_MS } from '../../../../node/master/runs/reconciler.ts';
+import { offersOf } from '../../../../node/scheduler/capacity/offers.ts';
+import type { HeldAttempt } from '../../../../protocols/schema/attempt.ts';
+import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
+import { peerId } from '../../../builders/nouns.ts';
+import { settled } from '../../../support/fake-clock.ts';
+import { finish, spec } from '../../state/fixtures.ts';
+import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
+
+describe('reconciliation', () => {
+  const held = (attempts: readonly HeldAttempt[]): ControlResponse => ({ type: 'held', attempts });
+  const attempt = (runId: string, number: number): HeldAttempt => ({
+    runId,
+    attempt: number,
+    term: 1,
+    domain: 0,
+    ways: 4,
+    phase: 'running',
+  });
+
+  test('a run that its node no longer has is queued again', async () => {
+    const { scheduler, reconciler, tables, answers } = setUp();
+    answers.set(NODE_A, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
+    await scheduler.admit(spec('r'));
+    await settled();
+    scheduler.stop();
+    reconciler.start();
+    await settled();
+    assert.equal(tables.run('r')?.state, 'queued');
+    assert.match(tables.run('r')?.error ?? '', /no longer has it/);
+  });
+
+  test('a run that an earlier master assigned and never brought is brought by the next', async () => {
+    const { apply, reconciler, answers, dispatched } = setUp();
+    answers.set(NODE_A, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
+    const assignment = { node: NODE_A, domain: 0, ways: 4, term: 0, attempt: 1, atMs: 1 };
+    apply({ type: 'run-create', spec: spec('r'), assignment });
+    reconciler.start();
+    await settled();
+    assert.deepEqual(dispatched(), [`r@${NODE_A}`]);
+  });
+
+  test('an answer counts for nothing once this master is deposed, though its node may lead again', async () => {
+    const { apply, reconciler, answers, calls, tables } = setUp();
+    const assignment = { node: NODE_A, domain: 0, ways: 4, term: 0, attempt: 1, atMs: 1 };
+    for (const id of ['a', 'b']) apply({ type: 'run-create', spec: spec(id), assignment });
+    apply({ type: 'run-start', runId: 'b', attempt: 1, term: 0, atMs: 1 });
+    answers.set(NODE_A, ({ type }) => {
+      if (type === 'dispatch') reconciler.stop();
+      return type === 'held' ? held([attempt('ghost', 3)]) : { type: 'ok' };
+    });
+    reconciler.start();
+    await settled();
+    assert.deepEqual(
+      calls.map(({ request }) => request.type),
+      ['held', 'dispatch'],
+    );
+    assert.equal(tables.run('b')?.state, 'running');
+  });
+
+  test('an attempt that nobody wants is ended; one that runs as it should is left alone', async () => {
+    const { scheduler, reconciler, answers, calls, tables } = setUp();
+    answers.set(NODE_A, (request) =>
+      request.type === 'held' ? held([attempt('r', 1), attempt('ghost', 3)]) : { type: 'ok' },
+    );
+    await scheduler.admit(spec('r'));
+    await settled();
+    reconciler.start();
+    await settled();
+    const cancels = calls.filter(({ request }) => request.type === 'cancel');
+    assert.deepEqual(
+      cancels.map(({ request }) => request),
+      [{ type: 'cancel', runId: 'ghost', attempt: 3, term: 1, masterTerm: 1 }],
+    );
+    assert.equal(tables.run('r')?.state, 'assigned');
+  });
+
+  test('a node keeps its runs through a short silence and loses them in a long one', async () => {
+    const { scheduler, reconciler, answers, tables, clock, hearAll } = setUp();
+    await scheduler.admit(spec('r'));
+    await settled();
+    answers.set(NODE_A, () => null);
+    reconciler.start();
+    for (let at = 0; at < NODE_LOST_MS - 1_000; at += 1_000) {
+      clock.advance(1_000);
+      await settled();
+    }
+    assert.equal(tables.run('r')?.state, 'assigned');
+    scheduler.stop();
+    for (let at = 0; at < 3_000; at += 1_000) {
+      clock.advance(1_000);
+      hearAll();
+      await settled();
+    }
+    assert.equal(tables.run('r')?.state, 'queued');
+  });
+});
+
+test('what the master knows of free ways is what a look at all runs gives, whatever became of them', async () => {
+  const nodes = [notice(NODE_A), notice(NODE_B, 12, 3)];
+  const step = fc.record({
+    what: fc.constantFrom('admit', 'admit', 'admit', 'finish', 'finish', 'requeue', 'cancel', 'drain'),
+    which: fc.nat(20),
+    ways: fc.integer({ min: 1, max: 9 }),
+    sensitive: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
+      const { scheduler, tables, apply, clock, hearAll } = setUp({ queueLimit: 100, nodes });
+      for (const [index, { what, which, ways, sensitive }] of steps.entries()) {
+        const active = tables.activeRuns();
+        const run = active[which % Math.max(1, active.length)];
+        const { id = 'nobody' } = run?.spec ?? {};
+        const attempt = run?.assignment?.attempt ?? 1;
+        if (what === 'admit')
+          await scheduler.admit(spec(`r${index}`, { ways, sensitive, createdAtMs: clock.nowMs() }));
+        if (what === 'finish') apply(finish(id, attempt));
+        if (what === 'requeue') apply({ type: 'run-requeue', runId: id, attempt, reason: 'no', atMs: 2 });
+        if (what === 'cancel') apply({ type: 'run-cancel', runId: id, atMs: 2 });
+        if (what === 'drain') apply({ type: 'member-drain', id: NODE_B, drained: sensitive, atMs: 2 });
+        clock.advance(1);
+        await settled();
+      }
+      // Nodes tell that cancelled programs are gone.
+      clock.advance(1);
+      hearAll();
+      const known = nodes.map((node) => ({ ...node, takesRuns: !tables.isDrained(node.node) }));
+      assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [tables.lent])));
+      clock.advance(1);
+      await settled();
+      const waiting = tables.activeRuns().filter(({ state }) => state === 'queued');
+      const smallest = Math.min(...waiting.map((run) => (run.spec.sensitive ? run.spec.ways : 1)));
+      const isKept = waiting.some(({ spec: { createdAtMs } }) => clock.nowMs() - createdAtMs > 10_000);
+      const free = scheduler.domains().filter(({ freeCpus }) => freeCpus > 0);
+      const most = Math.max(0, ...free.map(({ freeWays }) => freeWays));
+      assert.ok(isKept || most < smallest, `${smallest} ways are waited for, and ${most} are free`);
+      scheduler.stop();
+    }),
+  );
+});
+
+test('a run whose program failed is tried again, each time later, and then has failed', async () => {
+  const { scheduler, tables, apply, clock, hearAll } = setUp({
+    nodes: [notice(NODE_A)],
+  });
+  const retry = { times: 2, backoffMs: 1_000, exits: [75], timeouts: false };
+  await scheduler.admit(spec('r', { retry }));
+  const fails = (attempt: number, exitStatus: number) =>
+    apply({
+      ...finish('r', attempt, 1, { exitStatus }),
+      state: 'failed',
+      error: 'it failed',
+      atMs: clock.nowMs(),
+    });
+  const after = async (ms: number) => {
+    hearAll();
+    clock.advance(ms);
+    await settled();
+    return [tables.run('r')?.state, tables.run('r')?.attempts];
+  };
+  fails(1, 75);
+  assert.match(tables.run('r')?.error ?? '', /attempt 1 ended with status 75, and it is tried again/);
+  assert.deepEqual(scheduler.waitOf(tables.run('r') ?? assert.fail()), {
+    ahead: 0,
+    why: 'it is tried again in 1 s',
+  });
+  assert.deepEqual(await after(400), ['queued', 1]);
+  assert.deepEqual(await after(1_100), ['assigned', 2]);
+  fails(2, 75);
+  assert.deepEqual(await after(1_400), ['queued', 2]);
+  assert.deepEqual(await after(1_200), ['assigned', 3]);
+  fails(3, 75);
+  assert.deepEqual([tables.run('r')?.state, tables.run('r')?.retried], ['failed', 2]);
+  await scheduler.admit(spec('other', { retry }));
+  apply({ ...finish('other', 1, 1, { exitStatus: 1 }), state: 'failed', error: 'it failed' });
+  assert.equal(tables.run('other')?.state, 'failed', 'for other reasons it is not');
+});
+
+test('of many members a hundred a second are asked what they hold, each in its turn', async () => {
+  const nameOf = (at: number): string =>
+    String(at).replace(/\d/g, (digit) => 'ABCDEFGHJK'[Number(digit)] ?? '');
+  const nodes = Array.from({ length: 250 }, (_, at) => notice(peerId(nameOf(at))));
+  const { reconciler, clock, calls } = setUp({ nodes });
+  const asked = (): readonly string[] =>
+    calls.splice(0).flatMap(({ to, request }) => (request.type === 'held' ? [to] : []));
+  reconciler.start();
+  assert.equal(asked().length, 250, 'a new master asks all');
+  const later: string[] = [];
+  for (let second = 0; second < 3; second += 1) {
+    await settled();
+    clock.advance(1_000);
+    const now = asked();
+    assert.equal(now.length, 100);
+    later.push(...now);
+  }
+  assert.equal(new Set(later).size, 250);
+  reconciler.stop();
+});
