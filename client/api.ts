@@ -467,6 +467,12 @@ export type Domain = {
   free_ways: number;
   /** Bytes of one way. */
   way_bytes: number;
+  /** Private L2 cache per core. Absent if unknown. */
+  l2_bytes?: number | undefined;
+  /** Whether the cache keeps a copy of every line in L2. Absent if unknown. */
+  inclusive?: boolean | undefined;
+  /** Physical cores. Absent if each CPU is a core. */
+  cores?: number | undefined;
   /** Where ways are that no single run holds: bit n is way n. */
   masks: {
     /** Of everything that isn't ours. */

@@ -35,6 +35,10 @@ export const seesCache = ({ profiler = 'wallclock' }: { readonly profiler?: stri
 export interface CacheGeometry {
   readonly ways: number;
   readonly wayBytes: number;
+  /** The private L2 cache of one core. Absent if unknown. */
+  readonly l2Bytes?: number;
+  /** Whether the last-level cache keeps a copy of every line in L2. Absent if unknown. */
+  readonly inclusive?: boolean;
 }
 
 /** A quantile of the slowdown for 1..ways ways; never rises, the last is 1. */

@@ -14,7 +14,7 @@ import { UnenforcedPartitions } from './partitions/unenforced.ts';
 import { detectResctrl } from './resctrl/detect.ts';
 import type { ResctrlFs } from './resctrl/port.ts';
 import { RealResctrl } from './resctrl/real.ts';
-import { readResctrlTopology } from './resctrl/resctrl-topology.ts';
+import { allocatableTopology, readResctrlTopology } from './resctrl/resctrl-topology.ts';
 import type { Topology } from './types.ts';
 
 export interface ChosenPartitions {
@@ -75,10 +75,10 @@ export async function choosePartitions(
   }
   if (found.kind === 'usable' && topology.source !== 'override') {
     const fs = new RealResctrl({ root: found.root, searchPath: options.searchPath });
-    const divided = await readResctrlTopology(fs, topology);
+    const read = await readResctrlTopology(fs, topology);
+    const divided = read.ok ? allocatableTopology(topology, read.value) : read;
     if (divided.ok) {
-      const { ways, domains } = divided.value;
-      const held = { ...topology, domains: domains.map((domain) => ({ ...domain, ways })) };
+      const held = divided.value;
       return succeed({
         partitions: manage(fs, held, options, dependencies),
         kind: 'resctrl',

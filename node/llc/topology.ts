@@ -1,12 +1,11 @@
-/**
- * Which last-level caches this machine has, how large their ways are and which CPUs share them, from
- * `/sys/devices/system/cpu/cpuN/cache` (kernel documentation, ABI/testing/sysfs-devices-system-cpu).
- */
-import { readdir, readFile } from 'node:fs/promises';
+/** The last-level caches of this machine: their geometry, and the CPUs that share each one. */
+import { readFile } from 'node:fs/promises';
 import { availableParallelism, cpus as machineCpus } from 'node:os';
 import { join } from 'node:path';
-import { parseCpuList, readAllowedCpus } from './cpu-list.ts';
-import { ASSUMED_GEOMETRY, type LlcGeometry, MASK_BITS } from './geometry.ts';
+import { type CpuInfo, hasInclusiveL3, INTEL, parseCpuInfo } from './cpu-info.ts';
+import { readAllowedCpus } from './cpu-list.ts';
+import { ASSUMED_GEOMETRY, type LlcGeometry } from './geometry.ts';
+import { readCpus, readNumaNodes, type SysfsCache, type SysfsCpu } from './sysfs.ts';
 import type { LlcDomain, Topology } from './types.ts';
 
 export interface TopologyOptions {
@@ -18,140 +17,105 @@ export interface TopologyOptions {
   readonly procRoot?: string;
 }
 
-/** One `cache/indexN` directory of one CPU. `geometry` is null where the kernel doesn't know it. */
-interface CacheEntry {
-  readonly cpu: number;
-  readonly level: number;
-  readonly id: number | null;
-  /** All CPUs that share it, usable by us or not. */
-  readonly sharedBy: readonly number[];
-  readonly geometry: LlcGeometry | null;
+type NumaNodes = readonly (readonly number[])[];
+
+/** The usable CPUs of one domain. `cache` is null if sysfs does not list the cache that they share. */
+interface CpuGroup {
+  readonly id: number;
+  readonly cpus: readonly SysfsCpu[];
+  readonly cache: SysfsCache | null;
 }
 
-/** Never fails: a machine that tells nothing gets one assumed domain over all usable CPUs. */
+/** Never fails: a machine that reports no shared cache gets one assumed domain per NUMA node. */
 export async function discoverTopology(options: TopologyOptions = {}): Promise<Topology> {
-  const cpuRoot = join(options.sysfsRoot ?? '/sys', 'devices/system/cpu');
-  const procRoot = options.procRoot ?? '/proc';
-  const [allowed, present, cpuModel] = await Promise.all([
-    readAllowedCpus(procRoot),
-    listCpus(cpuRoot),
-    readCpuModel(procRoot),
+  const { sysfsRoot = '/sys', procRoot = '/proc', geometry: override = null } = options;
+  const allowed = await readAllowedCpus(procRoot);
+  const [listed, numa, cpuinfo] = await Promise.all([
+    readCpus(sysfsRoot, allowed),
+    readNumaNodes(sysfsRoot),
+    readFile(join(procRoot, 'cpuinfo'), 'utf8').catch(() => ''),
   ]);
-  const usable = present.filter((cpu) => allowed === null || allowed.includes(cpu));
-  const entries = (await Promise.all(usable.map((cpu) => readCaches(cpuRoot, cpu)))).flat();
-  const override = options.geometry ?? null;
-  const found = toDomains(entries, override);
-  const domains = found.domains.length > 0 ? found.domains : [assumedDomain(usable, allowed, override)];
-  const measured = found.domains.length > 0 && found.complete;
-  return { domains, source: override !== null ? 'override' : measured ? 'sysfs' : 'assumed', cpuModel };
+  const cpus = listed.length > 0 ? listed : assumedCpus(allowed);
+  const groups = (groupByCache(cpus) ?? groupByNumaNode(cpus, numa)).sort((a, b) => a.id - b.id);
+  const info = parseCpuInfo(cpuinfo);
+  const domains = groups.map((group): LlcDomain => {
+    const cores = new Set(group.cpus.map(({ siblings }) => siblings[0])).size;
+    return {
+      id: group.id,
+      cpus: group.cpus.map(({ id }) => id),
+      ...(cores < group.cpus.length && { cores }),
+      ...(override ?? hierarchyOf(group, numa, info)),
+    };
+  });
+  const detected = groups.every(({ cache }) => cache?.geometry) ? 'sysfs' : 'assumed';
+  return { domains, source: override === null ? detected : 'override', cpuModel: modelName(cpuinfo) };
 }
 
-/** Pure: groups the entries of the last level into domains, ascending by id. */
-function toDomains(
-  entries: readonly CacheEntry[],
-  override: LlcGeometry | null,
-): { readonly domains: LlcDomain[]; readonly complete: boolean } {
+function assumedCpus(allowed: readonly number[] | null): SysfsCpu[] {
+  const ids = allowed ?? Array.from({ length: availableParallelism() }, (_, cpu) => cpu);
+  return ids.map((id) => ({ id, siblings: [id], caches: [] }));
+}
+
+/** Null if the last listed level is private to each core, as on Arm servers whose system-level cache is not listed. */
+function groupByCache(cpus: readonly SysfsCpu[]): CpuGroup[] | null {
   // Level 3 wins over a level 4 (memory-side eDRAM), because cache allocation works on level 3.
-  const levels = entries.map((entry) => entry.level);
-  const lastLevel = levels.includes(3) ? 3 : Math.max(0, ...levels);
-  const groups = Map.groupBy(
-    entries.filter((entry) => entry.level === lastLevel),
-    (entry) => entry.sharedBy.join(','),
+  const levels = cpus.flatMap(({ caches }) => caches.map(({ level }) => level));
+  const last = levels.includes(3) ? 3 : Math.max(0, ...levels);
+  const entries = cpus.flatMap((cpu) => {
+    const cache = cpu.caches.find(({ level }) => level === last);
+    return cache === undefined ? [] : [{ cpu, cache }];
+  });
+  if (last < 3 && entries.every(({ cpu, cache }) => cache.sharedBy.length <= cpu.siblings.length))
+    return null;
+  const groups = [...Map.groupBy(entries, ({ cache }) => cache.sharedBy.join()).values()].flatMap((group) =>
+    group[0] === undefined ? [] : [{ cache: group[0].cache, cpus: group.map(({ cpu }) => cpu) }],
   );
   // Without an `id` file (kernels before 4.11), or with ids that a hypervisor gave twice, the lowest CPU that
   // shares the cache names it: stable as long as the machine is, whatever CPUs this process may use.
-  const ids = [...groups.values()].map((group) => group[0]?.id ?? null);
-  const trusted = !ids.includes(null) && new Set(ids).size === ids.length;
-  let complete = true;
-  const domains = [...groups.values()].map((group) => {
-    const first = group[0] as CacheEntry;
-    complete &&= first.geometry !== null;
-    const id = trusted && first.id !== null ? first.id : Math.min(...first.sharedBy);
-    const cpus = group.map((entry) => entry.cpu).sort((a, b) => a - b);
-    return { id, cpus, ...(override ?? first.geometry ?? ASSUMED_GEOMETRY) };
-  });
-  return { domains: domains.sort((a, b) => a.id - b.id), complete };
+  const ids = new Set(groups.map(({ cache }) => cache.id));
+  const trusted = !ids.has(null) && ids.size === groups.length;
+  return groups.map((group) => ({
+    ...group,
+    id: (trusted ? group.cache.id : null) ?? Math.min(...group.cache.sharedBy),
+  }));
 }
 
-function assumedDomain(
-  usable: readonly number[],
-  allowed: readonly number[] | null,
-  override: LlcGeometry | null,
-): LlcDomain {
-  const fallback = allowed ?? Array.from({ length: availableParallelism() }, (_, cpu) => cpu);
-  return { id: 0, cpus: usable.length > 0 ? usable : fallback, ...(override ?? ASSUMED_GEOMETRY) };
+function groupByNumaNode(cpus: readonly SysfsCpu[], numa: NumaNodes): CpuGroup[] {
+  const groups = Map.groupBy(cpus, ({ id }) => numa.find((node) => node.includes(id))?.[0] ?? 0);
+  return [...groups].map(([id, members]) => ({ id, cpus: members, cache: null }));
 }
 
-/** Online CPUs, ascending. A CPU without an `online` file can't be taken offline. */
-async function listCpus(cpuRoot: string): Promise<number[]> {
-  const names = await readdir(cpuRoot).catch(() => []);
-  const cpus = names.flatMap((name) => /^cpu(\d+)$/.exec(name)?.[1] ?? []).map(Number);
-  const online = await Promise.all(
-    cpus.map(async (cpu) => (await readText(join(cpuRoot, `cpu${cpu}/online`)))?.trim() !== '0'),
-  );
-  return cpus.filter((_, index) => online[index]).sort((a, b) => a - b);
+function hierarchyOf(
+  { cache, cpus }: CpuGroup,
+  numa: NumaNodes,
+  info: CpuInfo,
+): Omit<LlcDomain, 'id' | 'cpus'> {
+  const { ways, wayBytes } = cache?.geometry ?? ASSUMED_GEOMETRY;
+  if (cache !== null && cache.level < 3) return { ways, wayBytes };
+  const l2Bytes = Math.min(...cpus.map(l2BytesPerCore));
+  const inclusive = cache === null ? undefined : hasInclusiveL3(info);
+  // The kernel infers sub-NUMA clustering in the same way; see "Notes on Sub-NUMA Cluster mode" in resctrl.rst.
+  const nodes = numa.filter((node) => node.some((cpu) => cache?.sharedBy.includes(cpu))).length;
+  const subNumaNodes = info.vendor === INTEL ? Math.max(1, nodes) : 1;
+  return {
+    ways,
+    wayBytes: Math.floor(wayBytes / subNumaNodes),
+    ...(l2Bytes > 0 && { l2Bytes }),
+    ...(inclusive !== undefined && { inclusive }),
+    ...(subNumaNodes > 1 && { subNumaNodes }),
+  };
 }
 
-async function readCaches(cpuRoot: string, cpu: number): Promise<CacheEntry[]> {
-  const root = join(cpuRoot, `cpu${cpu}/cache`);
-  const names = (await readdir(root).catch(() => [])).filter((name) => /^index\d+$/.test(name));
-  const entries = await Promise.all(names.map((name) => readCache(join(root, name), cpu)));
-  return entries.filter((entry) => entry !== null);
+/** Zero if unknown. An L2 that several cores share is divided among them. */
+function l2BytesPerCore({ caches, siblings }: SysfsCpu): number {
+  const l2 = caches.find(({ level }) => level === 2);
+  if (!l2?.geometry) return 0;
+  const cores = Math.max(1, l2.sharedBy.length / siblings.length);
+  return Math.floor((l2.geometry.ways * l2.geometry.wayBytes) / cores);
 }
 
-async function readCache(directory: string, cpu: number): Promise<CacheEntry | null> {
-  const read = (name: string) => readText(join(directory, name));
-  const readNumber = async (name: string) => toNumber(await read(name));
-  const numbers = ['level', 'id', 'ways_of_associativity', 'coherency_line_size', 'number_of_sets'];
-  const [[level = null, id = null, ways = null, line = null, sets = null], [type, shared, size]] =
-    await Promise.all([
-      Promise.all(numbers.map(readNumber)),
-      Promise.all(['type', 'shared_cpu_list', 'size'].map(read)),
-    ]);
-  if (level === null || type?.trim() === 'Instruction') return null;
-  const sharedBy = parseCpuList(shared ?? '');
-  const geometry = toGeometry(toBytes(size), ways, line, sets);
-  return { cpu, level, id, sharedBy: sharedBy.length > 0 ? sharedBy : [cpu], geometry };
-}
-
-/**
- * Zero ways is the kernel's word for unknown or fully associative, and some guests are told of thousands; what has more
- * than a resctrl mask could name is cut into the assumed number.
- */
-function toGeometry(
-  size: number | null,
-  ways: number | null,
-  line: number | null,
-  sets: number | null,
-): LlcGeometry | null {
-  const count = ways !== null && ways > 0 && ways <= MASK_BITS ? ways : null;
-  if (size !== null && size > 0 && count !== null) return { ways: count, wayBytes: Math.floor(size / count) };
-  if (line !== null && sets !== null && count !== null && line * sets > 0) {
-    return { ways: count, wayBytes: line * sets };
-  }
-  if (size === null || size < ASSUMED_GEOMETRY.ways) return null;
-  return { ways: ASSUMED_GEOMETRY.ways, wayBytes: Math.floor(size / ASSUMED_GEOMETRY.ways) };
-}
-
-/** ARM kernels print no model name; then what libuv knows, or `unknown`. */
-async function readCpuModel(procRoot: string): Promise<string> {
-  const info = (await readText(join(procRoot, 'cpuinfo'))) ?? '';
-  const named = /^(?:model name|cpu model|cpu)\s*:\s*(.*\S)/im.exec(info)?.[1];
+/** Arm kernels print no model name, so this falls back to libuv's. */
+function modelName(cpuinfo: string): string {
+  const named = /^(?:model name|cpu model|cpu)\s*:\s*(.*\S)/im.exec(cpuinfo)?.[1];
   return named ?? machineCpus()[0]?.model.trim() ?? 'unknown';
-}
-
-async function readText(path: string): Promise<string | null> {
-  return readFile(path, 'utf8').catch(() => null);
-}
-
-function toNumber(text: string | null): number | null {
-  return text !== null && /^\s*\d+\s*$/.test(text) ? Number(text) : null;
-}
-
-/** `32768K` and the like. */
-function toBytes(text: string | null | undefined): number | null {
-  const match = /^\s*(\d+)\s*([KMG]?)\s*$/i.exec(text ?? '');
-  if (match === null) return null;
-  const unit = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3 }[match[2]?.toUpperCase() ?? ''] ?? 1;
-  return Number(match[1]) * unit;
 }

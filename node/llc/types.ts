@@ -1,10 +1,14 @@
+import type { CacheGeometry } from '../../predictor/types.ts';
+
 /** One last-level cache and the CPUs that share it. */
-export interface LlcDomain {
+export interface LlcDomain extends CacheGeometry {
   readonly id: number;
   /** Online CPUs, ascending. */
   readonly cpus: readonly number[];
-  readonly ways: number;
-  readonly wayBytes: number;
+  /** Physical cores among `cpus`. Absent if no two of them are SMT siblings. */
+  readonly cores?: number;
+  /** Sub-NUMA nodes that split the cache; `wayBytes` is already divided by it. Absent without sub-NUMA clustering. */
+  readonly subNumaNodes?: number;
 }
 
 export interface Topology {

@@ -11,9 +11,9 @@ export function describeCapacity(
   partitions: Pick<Partitions, 'view'>,
 ): WorkerCapacity {
   const { domains } = partitions.view();
-  const cpus = new Map(topology.domains.map((domain) => [domain.id, domain.cpus]));
+  const hardware = new Map(topology.domains.map(({ subNumaNodes: _, ...domain }) => [domain.id, domain]));
   return {
-    domains: domains.map(({ leases: _, ...domain }) => ({ ...domain, cpus: cpus.get(domain.id) ?? [] })),
+    domains: domains.map(({ leases: _, ...domain }) => ({ cpus: [], ...hardware.get(domain.id), ...domain })),
     runs: domains.flatMap(({ id, leases }) => leases.map((lease) => ({ ...lease, domain: id }))),
   };
 }

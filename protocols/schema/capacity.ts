@@ -54,6 +54,13 @@ export const DomainCapacity = Type.Object({
   ways: Ways,
   freeWays: whole({ maximum: MAX_WAYS }),
   wayBytes: WayBytes,
+  l2Bytes: Type.Optional(whole({ description: 'Private L2 cache per core. Absent if unknown.' })),
+  inclusive: Type.Optional(
+    Type.Boolean({ description: 'Whether the cache keeps a copy of every line in L2. Absent if unknown.' }),
+  ),
+  cores: Type.Optional(
+    whole({ minimum: 1, maximum: 0xffff, description: 'Physical cores. Absent if each CPU is a core.' }),
+  ),
   masks: DomainMasks,
   minWays: whole({
     minimum: 1,

@@ -4,6 +4,7 @@
  */
 import { access, constants, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { INTEL, parseCpuInfo, SKYLAKE_SERVER } from '../cpu-info.ts';
 import { DEFAULT_RESCTRL_ROOT } from './real.ts';
 
 export interface DetectOptions {
@@ -11,6 +12,8 @@ export interface DetectOptions {
   readonly root?: string;
   /** Where procfs is mounted. @default /proc */
   readonly procRoot?: string;
+  /** Where sysfs is mounted. @default /sys */
+  readonly sysfsRoot?: string;
   /** What stands before every mount point that procfs names, for tests. @default '' */
   readonly mountPrefix?: string;
 }
@@ -43,7 +46,7 @@ export type Detection =
 
 interface Cpu {
   readonly flags: ReadonlySet<string>;
-  readonly model: 'skylake-x' | 'haswell-x' | 'other';
+  readonly model: 'skylake-x' | 'haswell-x' | 'arm' | 'other';
 }
 
 interface Mount {
@@ -65,7 +68,28 @@ export async function detectResctrl(options: DetectOptions = {}): Promise<Detect
   const mount = found.find(({ point }) => point === wanted) ?? found[0];
   if (mount !== undefined) return judgeMount(mount, prefix, cpu, parameters);
   const known = /^(?:nodev)?\s+resctrl$/m.test(filesystems ?? '');
+  if (cpu.model === 'arm') return judgeMpam(wanted, known, options.sysfsRoot ?? '/sys');
   return judgeUnmounted(wanted, known, cpu, parameters);
+}
+
+/** MPAM has no flag in cpuinfo. The kernel registers resctrl only after it has found usable MPAM controls. */
+async function judgeMpam(root: string, known: boolean, sysfsRoot: string): Promise<Detection> {
+  if (known) return notMounted(root);
+  const tables = await readdir(join(sysfsRoot, 'firmware/acpi/tables')).catch((): string[] => []);
+  if (!tables.includes('MPAM')) {
+    const message =
+      'this Arm machine has no cache allocation: its firmware or hypervisor provides no MPAM table';
+    return { kind: 'cpu-lacks-cat', message };
+  }
+  const message =
+    'the firmware describes Arm MPAM, but the kernel provides no resctrl (/proc/filesystems does not list it):' +
+    ' use a kernel with CONFIG_ARM64_MPAM and CONFIG_RESCTRL_FS, booted without arm64.nompam';
+  return { kind: 'kernel-lacks-resctrl', message };
+}
+
+function notMounted(root: string): Detection {
+  const message = `resctrl is not mounted: as root, run "mount -t resctrl resctrl ${root}"`;
+  return { kind: 'not-mounted', root, message };
 }
 
 async function judgeMount(
@@ -116,10 +140,7 @@ function judgeUnmounted(root: string, known: boolean, cpu: Cpu, parameters: Read
     return { kind: 'cpu-lacks-cat', message };
   }
   if (isOffAtBoot(cpu, parameters)) return disabledAtBoot(cpu);
-  if (known) {
-    const message = `resctrl is not mounted: as root, run "mount -t resctrl resctrl ${root}"`;
-    return { kind: 'not-mounted', root, message };
-  }
+  if (known) return notMounted(root);
   const message =
     'this CPU can allocate cache, but its kernel has no resctrl (/proc/filesystems does not list it):' +
     ' use a kernel built with CONFIG_X86_CPU_RESCTRL';
@@ -144,13 +165,10 @@ function disabledAtBoot(cpu: Cpu): Detection {
 
 /** Flags are whole words: `rdtscp` is no `rdt`. Models as in Linux, arch/x86/include/asm/intel-family.h. */
 function parseCpu(cpuinfo: string): Cpu {
-  const field = (name: string) => new RegExp(`^${name}\\s*:\\s*(.*)$`, 'm').exec(cpuinfo)?.[1]?.trim() ?? '';
-  const intel = field('vendor_id') === 'GenuineIntel' && field('cpu family') === '6';
-  const names: Record<string, Cpu['model']> = { '85': 'skylake-x', '63': 'haswell-x' };
-  return {
-    flags: new Set(field('flags').split(/\s+/)),
-    model: intel ? (names[field('model')] ?? 'other') : 'other',
-  };
+  const { vendor, family, model, flags, isArm } = parseCpuInfo(cpuinfo);
+  if (isArm) return { flags, model: 'arm' };
+  const names: Record<number, Cpu['model']> = { [SKYLAKE_SERVER]: 'skylake-x', 63: 'haswell-x' };
+  return { flags, model: vendor === INTEL && family === 6 ? (names[model] ?? 'other') : 'other' };
 }
 
 /** The words of all `rdt=` on the kernel's command line. */

@@ -29,7 +29,7 @@ export interface ResctrlTopology {
 }
 
 export interface TopologyFailure {
-  readonly code: 'NO_L3';
+  readonly code: 'NO_L3' | 'NO_CPUS';
   readonly message: string;
 }
 
@@ -65,6 +65,24 @@ export async function readResctrlTopology(
   });
 }
 
+/**
+ * Returns the topology with resctrl's geometry. Domains without a CPU that this process may use are left out, because
+ * nothing can run there. Fails if that leaves none.
+ */
+export function allocatableTopology(
+  sysfs: Topology,
+  { domains, ways }: ResctrlTopology,
+): Outcome<Topology, TopologyFailure> {
+  const usable = domains.flatMap(({ id, wayBytes }) => {
+    const known = sysfs.domains.find((domain) => domain.id === id);
+    return known === undefined ? [] : [{ ...known, ways, wayBytes }];
+  });
+  if (usable.length > 0) return succeed({ ...sysfs, domains: usable });
+  const ids = domains.map(({ id }) => id).join(', ');
+  const message = `sysfs maps no allowed CPU to resctrl's L3 domains (${ids}); check the CPU affinity of the daemon and the cache ids in /sys/devices/system/cpu`;
+  return fail({ code: 'NO_CPUS', message });
+}
+
 function cachesAmong(resources: readonly string[]): ResctrlTopology['caches'] | null {
   if (resources.includes('L3')) return ['L3'];
   return resources.includes('L3DATA') && resources.includes('L3CODE') ? ['L3DATA', 'L3CODE'] : null;
@@ -83,7 +101,9 @@ async function readDomains(
     const known = sysfs.domains.find((domain) => domain.id === id);
     // `size` is that of root's mask of now, which may have been narrowed, on AMD down to nothing.
     const measured = (bytes.get(id) ?? 0) / popCount(mask);
-    const wayBytes = measured > 0 ? measured : ((known?.wayBytes ?? 0) * (known?.ways ?? 0)) / ways;
+    const bySysfs = ((known?.wayBytes ?? 0) * (known?.ways ?? 0)) / ways;
+    // `size` counts the ways of all sub-NUMA nodes together, but a program fills only those of its own node.
+    const wayBytes = measured > 0 && known?.subNumaNodes === undefined ? measured : bySysfs;
     return { id, cpus: known?.cpus ?? [], wayBytes: Math.floor(wayBytes) };
   });
 }

@@ -4,8 +4,12 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { hasInclusiveL3, parseCpuInfo } from '../../../node/llc/cpu-info.ts';
 import { formatCpuList, parseCpuList } from '../../../node/llc/cpu-list.ts';
 import { parseGeometry } from '../../../node/llc/geometry.ts';
+import { detectResctrl } from '../../../node/llc/resctrl/detect.ts';
+import { RealResctrl } from '../../../node/llc/resctrl/real.ts';
+import { allocatableTopology, readResctrlTopology } from '../../../node/llc/resctrl/resctrl-topology.ts';
 import { discoverTopology } from '../../../node/llc/topology.ts';
 
 interface FakeCache {
@@ -214,6 +218,99 @@ describe('discoverTopology', () => {
     const { domains } = await discoverTopology();
     assert.ok(domains.length > 0);
     for (const domain of domains) assert.ok(domain.cpus.length > 0 && domain.ways > 0 && domain.wayBytes > 0);
+  });
+});
+
+describe('server topologies', () => {
+  const x86 = (vendor: string, family: number, model: number): string =>
+    `vendor_id\t: ${vendor}\ncpu family\t: ${family}\nmodel\t\t: ${model}\nmodel name\t: Example\n`;
+
+  /** Four cores with two threads each, on one L3 of 15 ways of 7 MiB. */
+  async function server(cpuinfo: string, numa: readonly string[], allowed = '0-7'): Promise<FakeMachine> {
+    const machine = await FakeMachine.create({ allowed, cpuinfo });
+    for (let cpu = 0; cpu < 8; cpu++) {
+      const core = `${cpu % 4},${(cpu % 4) + 4}`;
+      await machine.cpu(cpu, [
+        { level: 2, size: '2048K', ways: 16, shared: core },
+        { level: 3, id: 0, size: '105M', ways: 15, shared: '0-7' },
+      ]);
+      await machine.write(`sys/devices/system/cpu/cpu${cpu}/topology/thread_siblings_list`, core);
+    }
+    for (const [node, cpus] of numa.entries())
+      await machine.write(`sys/devices/system/node/node${node}/cpulist`, cpus);
+    return machine;
+  }
+
+  test('reports L2, inclusiveness and cores; memory-only and emulated NUMA nodes split nothing', async () => {
+    await using machine = await server(x86('GenuineIntel', 6, 143), ['0-7', '0-7', ''], '0-4');
+    const domain = { id: 0, cpus: [0, 1, 2, 3, 4], cores: 4 };
+    assert.deepEqual((await machine.discover()).domains, [
+      { ...domain, ways: 15, wayBytes: 7 * MiB, l2Bytes: 2 * MiB, inclusive: false },
+    ]);
+    const override = { ways: 4, wayBytes: 65536 };
+    assert.deepEqual((await machine.discover(override)).domains, [{ ...domain, ...override }]);
+  });
+
+  test('halves the way size under two-way sub-NUMA clustering, even if only one node is allowed', async () => {
+    await using machine = await server(x86('GenuineIntel', 6, 143), ['0-1,4-5', '2-3,6-7'], '0-1');
+    const [domain] = (await machine.discover()).domains;
+    assert.deepEqual([domain?.ways, domain?.wayBytes, domain?.subNumaNodes], [15, 3.5 * MiB, 2]);
+  });
+
+  test('derives inclusiveness from the CPU model', () => {
+    const intel = [79, 85, 158, 207].map((model) => x86('GenuineIntel', 6, model));
+    assert.deepEqual(
+      [...intel, x86('AuthenticAMD', 25, 1), 'CPU implementer\t: 0x41\n'].map((text) =>
+        hasInclusiveL3(parseCpuInfo(text)),
+      ),
+      [true, false, true, false, false, undefined],
+    );
+  });
+
+  test('gives an Arm server without L3 one domain per NUMA node', async () => {
+    await using machine = await FakeMachine.create({ allowed: '0-79' });
+    const cpus = Array.from({ length: 80 }, (_, cpu) => cpu);
+    await Promise.all(
+      cpus.map((cpu) => machine.cpu(cpu, [{ level: 2, size: '1M', shared: `${cpu}` }], null)),
+    );
+    const { domains, source } = await machine.discover();
+    assert.deepEqual(domains, [{ id: 0, cpus, ways: 16, wayBytes: MiB, l2Bytes: MiB }]);
+    assert.equal(source, 'assumed');
+    await machine.write('sys/devices/system/node/node0/cpulist', '0-39');
+    await machine.write('sys/devices/system/node/node1/cpulist', '40-79');
+    assert.deepEqual(
+      (await machine.discover()).domains.map((domain) => domain.cpus),
+      [cpus.slice(0, 40), cpus.slice(40)],
+    );
+  });
+
+  test('detects MPAM from the firmware table and from resctrl', async () => {
+    await using machine = await FakeMachine.create({ cpuinfo: 'CPU implementer\t: 0x41\n' });
+    const roots = { procRoot: join(machine.root, 'proc'), sysfsRoot: join(machine.root, 'sys') };
+    assert.equal((await detectResctrl(roots)).kind, 'cpu-lacks-cat');
+    await machine.write('sys/firmware/acpi/tables/MPAM', '');
+    assert.equal((await detectResctrl(roots)).kind, 'kernel-lacks-resctrl');
+    await machine.write('proc/filesystems', 'nodev\tresctrl\n');
+    assert.equal((await detectResctrl(roots)).kind, 'not-mounted');
+  });
+
+  test('resctrl keeps the halved way size, and offers no domain without allowed CPUs', async () => {
+    await using machine = await server(x86('GenuineIntel', 6, 143), ['0-1,4-5', '2-3,6-7']);
+    const files = {
+      'info/L3/cbm_mask': '7fff',
+      'info/L3/min_cbm_bits': '1',
+      'info/L3/num_closids': '15',
+      schemata: 'L3:0=7fff;1=7fff',
+      size: `L3:0=${105 * MiB};1=${105 * MiB}`,
+    };
+    for (const [path, text] of Object.entries(files)) await machine.write(`resctrl/${path}`, `${text}\n`);
+    await using fs = new RealResctrl({ root: join(machine.root, 'resctrl') });
+    const sysfs = await machine.discover();
+    const read = await readResctrlTopology(fs, sysfs);
+    assert.ok(read.ok);
+    assert.deepEqual(allocatableTopology(sysfs, read.value), { ok: true, value: sysfs });
+    const other = allocatableTopology(sysfs, { ...read.value, domains: read.value.domains.slice(1) });
+    assert.equal(other.ok || other.error.code, 'NO_CPUS');
   });
 });
 

@@ -1,0 +1,110 @@
+/** Reads CPUs, caches and NUMA nodes from sysfs (kernel documentation, ABI/testing/sysfs-devices-system-cpu). */
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseCpuList } from './cpu-list.ts';
+import { ASSUMED_GEOMETRY, type LlcGeometry, MASK_BITS } from './geometry.ts';
+
+/** A data or unified cache. `geometry` is null if the kernel does not know it. */
+export interface SysfsCache {
+  readonly level: number;
+  readonly id: number | null;
+  /** Includes CPUs that this process may not use. */
+  readonly sharedBy: readonly number[];
+  readonly geometry: LlcGeometry | null;
+}
+
+export interface SysfsCpu {
+  readonly id: number;
+  /** The hardware threads of its core, itself included. */
+  readonly siblings: readonly number[];
+  readonly caches: readonly SysfsCache[];
+}
+
+/** Returns the online CPUs among `allowed` in ascending order. Null allows all. */
+export async function readCpus(sysfsRoot: string, allowed: readonly number[] | null): Promise<SysfsCpu[]> {
+  const cpuRoot = join(sysfsRoot, 'devices/system/cpu');
+  const usable = (await listCpus(cpuRoot)).filter((cpu) => allowed === null || allowed.includes(cpu));
+  return Promise.all(
+    usable.map(async (id) => {
+      const siblings = await readCpuList(join(cpuRoot, `cpu${id}/topology/thread_siblings_list`));
+      return { id, siblings: siblings.length > 0 ? siblings : [id], caches: await readCaches(cpuRoot, id) };
+    }),
+  );
+}
+
+/** Returns the CPUs of each NUMA node that has any. Emulated nodes (`numa=fake`) repeat a list, which counts once. */
+export async function readNumaNodes(sysfsRoot: string): Promise<number[][]> {
+  const root = join(sysfsRoot, 'devices/system/node');
+  const names = (await readdir(root).catch(() => [])).filter((name) => /^node\d+$/.test(name));
+  const lists = await Promise.all(names.map((name) => readCpuList(join(root, name, 'cpulist'))));
+  return [...new Map(lists.filter((cpus) => cpus.length > 0).map((cpus) => [cpus.join(), cpus])).values()];
+}
+
+const readCpuList = async (path: string): Promise<number[]> => parseCpuList((await readText(path)) ?? '');
+
+/** Online CPUs, ascending. A CPU without an `online` file can't be taken offline. */
+async function listCpus(cpuRoot: string): Promise<number[]> {
+  const names = await readdir(cpuRoot).catch(() => []);
+  const cpus = names.flatMap((name) => /^cpu(\d+)$/.exec(name)?.[1] ?? []).map(Number);
+  const online = await Promise.all(
+    cpus.map(async (cpu) => (await readText(join(cpuRoot, `cpu${cpu}/online`)))?.trim() !== '0'),
+  );
+  return cpus.filter((_, index) => online[index]).sort((a, b) => a - b);
+}
+
+async function readCaches(cpuRoot: string, cpu: number): Promise<SysfsCache[]> {
+  const root = join(cpuRoot, `cpu${cpu}/cache`);
+  const names = (await readdir(root).catch(() => [])).filter((name) => /^index\d+$/.test(name));
+  const entries = await Promise.all(names.map((name) => readCache(join(root, name), cpu)));
+  return entries.filter((entry) => entry !== null);
+}
+
+async function readCache(directory: string, cpu: number): Promise<SysfsCache | null> {
+  const read = (name: string) => readText(join(directory, name));
+  const readNumber = async (name: string) => toNumber(await read(name));
+  const numbers = ['level', 'id', 'ways_of_associativity', 'coherency_line_size', 'number_of_sets'];
+  const [[level = null, id = null, ways = null, line = null, sets = null], [type, shared, size]] =
+    await Promise.all([
+      Promise.all(numbers.map(readNumber)),
+      Promise.all(['type', 'shared_cpu_list', 'size'].map(read)),
+    ]);
+  if (level === null || type?.trim() === 'Instruction') return null;
+  const sharedBy = parseCpuList(shared ?? '');
+  const geometry = toGeometry(toBytes(size), ways, line, sets);
+  return { level, id, sharedBy: sharedBy.length > 0 ? sharedBy : [cpu], geometry };
+}
+
+/**
+ * Zero ways is the kernel's word for unknown or fully associative, and some guests are told of thousands; what has more
+ * than a resctrl mask could name is cut into the assumed number.
+ */
+function toGeometry(
+  size: number | null,
+  ways: number | null,
+  line: number | null,
+  sets: number | null,
+): LlcGeometry | null {
+  const count = ways !== null && ways > 0 && ways <= MASK_BITS ? ways : null;
+  if (size !== null && size > 0 && count !== null) return { ways: count, wayBytes: Math.floor(size / count) };
+  if (line !== null && sets !== null && count !== null && line * sets > 0) {
+    return { ways: count, wayBytes: line * sets };
+  }
+  if (size === null || size < ASSUMED_GEOMETRY.ways) return null;
+  return { ways: ASSUMED_GEOMETRY.ways, wayBytes: Math.floor(size / ASSUMED_GEOMETRY.ways) };
+}
+
+async function readText(path: string): Promise<string | null> {
+  return readFile(path, 'utf8').catch(() => null);
+}
+
+function toNumber(text: string | null): number | null {
+  return text !== null && /^\s*\d+\s*$/.test(text) ? Number(text) : null;
+}
+
+/** `32768K` and the like. */
+function toBytes(text: string | null | undefined): number | null {
+  const match = /^\s*(\d+)\s*([KMG]?)\s*$/i.exec(text ?? '');
+  if (match === null) return null;
+  const unit = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3 }[match[2]?.toUpperCase() ?? ''] ?? 1;
+  return Number(match[1]) * unit;
+}
