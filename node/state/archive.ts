@@ -1,4 +1,5 @@
 /** The replicated part of the run archive: segment rows, hashes of expired ids, and pinned copies of parent runs. */
+
 import {
   type ArchiveChange,
   DEFAULT_KEPT_RUNS,
@@ -7,9 +8,12 @@ import {
   runCount,
   type Segment,
 } from '../../protocols/schema/archive.ts';
+import type { BlobRef } from '../../protocols/schema/files.ts';
 import type { Run } from '../../protocols/schema/run.ts';
+import { runBlobs } from './blobs.ts';
 import { hasHash, hashOf, packHashes, unpackHashes } from './hash-list.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 type ArchiveRow = RowOf<'segment' | 'expired-runs' | 'pinned-run'>;
 
@@ -22,7 +26,8 @@ export const withoutFiles = (run: Run): Run =>
     ? run
     : { ...run, result: { ...run.result, files: [] }, filesDeleted: true };
 
-export class ArchiveTable {
+export class ArchiveTable implements Table {
+  readonly rowTypes = ['segment', 'expired-runs', 'pinned-run'] as const;
   #segments: Segment[] = [];
   /** By tenant, oldest first. */
   readonly #expired = new Map<string, Uint8Array[]>();
@@ -73,6 +78,12 @@ export class ArchiveTable {
     if (row.type === 'segment') this.#segments.push(row.segment);
     else if (row.type === 'pinned-run') this.pinned.set(row.run.spec.id, row.run);
     else this.#expiredOf(row.tenant).push(row.ids);
+  }
+
+  /** Lists segments, but not the blobs of the runs in them: `BlobKeeper` reads those from disk. */
+  *blobs(): Iterable<BlobRef> {
+    yield* this.#segments;
+    for (const run of this.pinned.values()) yield* runBlobs(run);
   }
 
   clear(): void {

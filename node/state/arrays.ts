@@ -1,4 +1,5 @@
 /** The table of arrays: applies their commands, and follows the runs of their items. */
+
 import {
   type ArrayChunk,
   type ArrayCommand,
@@ -12,6 +13,8 @@ import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import { ItemStates } from '../arrays/items.ts';
 import { type ArrayView, bytesOf, isActive, isFinished, runIdOf, stateOf } from '../arrays/view.ts';
 import type { RowOf } from './image.ts';
+import { OK, STALE } from './results.ts';
+import type { Table } from './table.ts';
 import type { ApplyResult } from './types.ts';
 
 interface Entry {
@@ -21,11 +24,10 @@ interface Entry {
   itemBytes: number;
 }
 
-const OK: ApplyResult = { ok: true };
-const STALE: ApplyResult = { ok: false, code: 'STALE' };
 const FAILURES: readonly ItemState[] = ['failed', 'timed_out', 'lost'];
 
-export class ArrayTable {
+export class ArrayTable implements Table {
+  readonly rowTypes = ['array', 'array-chunk'] as const;
   readonly #arrays = new Map<string, Entry>();
 
   get isEmpty(): boolean {

@@ -1,10 +1,13 @@
 /** Who did what: the latest entries, of a bounded number. */
+
 import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
 
-export class AuditTrail {
+export class AuditTrail implements Table {
+  readonly rowTypes = ['audit'] as const;
   /** Oldest first, from `#first` on; what stands before it is forgotten. */
   #entries: AuditEntry[] = [];
   #first = 0;
@@ -23,6 +26,10 @@ export class AuditTrail {
 
   rows(): RowOf<'audit'>[] {
     return this.entries().map((entry) => ({ type: 'audit', entry }));
+  }
+
+  restore({ entry }: RowOf<'audit'>): void {
+    this.append(entry);
   }
 
   clear(): void {

@@ -4,7 +4,6 @@ import type { Command } from '../../protocols/schema/command.ts';
 import type { BlobRef, RunFile } from '../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../protocols/schema/run.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import type { Tables } from './tables.ts';
 
 export function dependencyBlobs({ deployment }: Pick<Task, 'deployment'>): readonly BlobRef[] {
   const dependencies = deployment?.dependencies;
@@ -29,22 +28,9 @@ export const logAndValueBlobs = ({
 
 export const runBlobs = (run: Run): readonly BlobRef[] => [...logAndValueBlobs(run), ...retainedFiles(run)];
 
-/** The blobs that a command commits and that `referencedBlobs` may soon stop listing. */
+/** The blobs that a command commits and that `Tables.blobs` may soon stop listing. */
 export function resultBlobs(command: Command): readonly BlobRef[] {
   if (command.type === 'runs-archive') return command.add === null ? [] : [command.add];
   if (command.type !== 'run-finish' && command.type !== 'run-result') return [];
   return [...logAndValueBlobs(command), ...(command.result?.files ?? [])];
-}
-
-/** Lists segments, but not the blobs of the runs in them: `BlobKeeper` reads those from disk. */
-export function* referencedBlobs(
-  tables: Pick<Tables, 'tasks' | 'models' | 'runs' | 'files' | 'archive' | 'pinnedRuns'>,
-): Generator<BlobRef> {
-  yield* tables.tasks();
-  yield* tables.models.versions;
-  yield* tables.tasks().flatMap(dependencyBlobs);
-  yield* tables.archive.segments;
-  for (const run of tables.runs()) yield* runBlobs(run);
-  for (const run of tables.pinnedRuns()) yield* runBlobs(run);
-  yield* tables.files.all();
 }

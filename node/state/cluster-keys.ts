@@ -1,8 +1,11 @@
 /** Which key secrets are sealed under: its id only. A member that was removed has had it, so a new one is due then. */
+
 import type { KeyId, SealedSecret } from '../../protocols/schema/secret.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
-export class ClusterKeyTable {
+export class ClusterKeyTable implements Table {
+  readonly rowTypes = ['cluster-key'] as const;
   #current: KeyId | null = null;
   #removals = 0;
   /** Of the removals, those before the current key was made. */
@@ -40,13 +43,10 @@ export class ClusterKeyTable {
     return secrets.every(({ sealed }) => sealed?.keyId === this.#current && this.isFresh);
   }
 
-  row(): RowOf<'cluster-key'> {
-    return {
-      type: 'cluster-key',
-      current: this.#current,
-      removals: this.#removals,
-      covered: this.#covered,
-    };
+  rows(): RowOf<'cluster-key'>[] {
+    return [
+      { type: 'cluster-key', current: this.#current, removals: this.#removals, covered: this.#covered },
+    ];
   }
 
   restore({ current, removals, covered }: RowOf<'cluster-key'>): void {

@@ -1,12 +1,15 @@
 /** The table of uploaded input files, by tenant and hash. */
-import type { StoredFile } from '../../protocols/schema/files.ts';
+
+import type { BlobRef, StoredFile } from '../../protocols/schema/files.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 type FileKey = Pick<StoredFile, 'tenant' | 'sha256'>;
 
 const keyOf = ({ tenant, sha256 }: FileKey): string => `${tenant} ${sha256}`;
 
-export class FileTable {
+export class FileTable implements Table {
+  readonly rowTypes = ['file'] as const;
   readonly #files = new Map<string, StoredFile>();
 
   get isEmpty(): boolean {
@@ -35,6 +38,14 @@ export class FileTable {
 
   rows(): readonly RowOf<'file'>[] {
     return this.all().map((file) => ({ type: 'file', file }));
+  }
+
+  restore({ file }: RowOf<'file'>): void {
+    this.put(file);
+  }
+
+  blobs(): Iterable<BlobRef> {
+    return this.all();
   }
 
   clear(): void {

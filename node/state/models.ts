@@ -1,12 +1,16 @@
 /** The table of models: which weights every node should use, those before them, and candidates that came to nothing. */
+
+import type { BlobRef } from '../../protocols/schema/files.ts';
 import { type DroppedModel, type ModelVersion, SHIPPED_VERSION } from '../../protocols/schema/model.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 /** Versions that can still be gone back to; the files of older ones are no longer kept. */
 export const KEPT_MODELS = 16;
 const KEPT_DROPPED = 16;
 
-export class ModelTable {
+export class ModelTable implements Table {
+  readonly rowTypes = ['models'] as const;
   #current = SHIPPED_VERSION;
   #last = SHIPPED_VERSION;
   /** Oldest first. */
@@ -59,9 +63,9 @@ export class ModelTable {
     return true;
   }
 
-  row(): RowOf<'models'> {
+  rows(): RowOf<'models'>[] {
     const { current, versions, dropped } = this;
-    return { type: 'models', current, last: this.#last, versions, dropped };
+    return [{ type: 'models', current, last: this.#last, versions, dropped }];
   }
 
   restore({ current, last, versions, dropped }: RowOf<'models'>): void {
@@ -69,6 +73,10 @@ export class ModelTable {
     this.#last = last;
     this.#versions = versions;
     this.#dropped = dropped;
+  }
+
+  blobs(): Iterable<BlobRef> {
+    return this.#versions;
   }
 
   clear(): void {

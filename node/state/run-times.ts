@@ -2,8 +2,11 @@
  * The table of run times: what runs that succeeded took, as evidence. Derived from the entries that end runs, so that
  * it costs the log nothing; bounded, so that it costs the memory little.
  */
+
 import { type Change, changeOf, changeRule, joinChanges } from '../../protocols/schema/change.ts';
 import type { Llc, Run, RunResult, RunTime } from '../../protocols/schema/run.ts';
+import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 import type { RunTimes } from './types.ts';
 
 /** Of one task with one command at one input size. */
@@ -13,7 +16,8 @@ export const KEPT_SIZES = 32;
 /** Of all tasks. */
 const KEPT_SERIES = 4096;
 
-export class RunTimeTable {
+export class RunTimeTable implements Table {
+  readonly rowTypes = ['run-times'] as const;
   /** By task, then by size and command, in the order of their last run. */
   readonly #byTask = new Map<string, Map<string, RunTimes>>();
   #count = 0;
@@ -66,8 +70,11 @@ export class RunTimeTable {
     );
   }
 
-  /** From an image, whose order is that of `all`. */
-  restore(series: RunTimes): void {
+  rows(): RowOf<'run-times'>[] {
+    return this.all().map((series) => ({ type: 'run-times', ...series }));
+  }
+
+  restore({ type: _, ...series }: RowOf<'run-times'>): void {
     const sizes = this.#byTask.get(series.taskId) ?? new Map<string, RunTimes>();
     sizes.set(keyOf(series), series);
     this.#byTask.set(series.taskId, sizes);

@@ -4,10 +4,12 @@ import type { Command } from '../../protocols/schema/command.ts';
 import { dueOfKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
-export class ScheduleTable {
+export class ScheduleTable implements Table {
+  readonly rowTypes = ['schedule'] as const;
   /** By id, oldest first. */
   readonly #states = new Map<string, ScheduleState>();
 

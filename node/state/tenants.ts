@@ -1,11 +1,14 @@
 /** The table of tenants, and what their runs have had. Nothing is counted before there is one: older versions count nothing. */
+
 import type { Run } from '../../protocols/schema/run.ts';
 import { lineageOf, type Tenant, type TenantAccount, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Row, RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 const DAY_MS = 86_400_000;
 
-export class TenantTable {
+export class TenantTable implements Table {
+  readonly rowTypes = ['tenant', 'tenant-account'] as const;
   readonly #tenants = new Map<string, Tenant>();
   readonly #accounts = new Map<string, TenantAccount>();
 

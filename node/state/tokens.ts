@@ -1,9 +1,11 @@
 /** The table of tokens, and of members that were removed: who may come in, and who may not come back by itself. */
+
 import type { Command } from '../../protocols/schema/command.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { ApiToken, JoinToken, TokenId } from '../../protocols/schema/token.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Row, RowOf } from './image.ts';
+import type { Table } from './table.ts';
 import type { TokenFault } from './types.ts';
 
 /** Of tokens that don't hold any more the latest are kept, for whoever asks what became of one. */
@@ -16,7 +18,8 @@ interface Removal {
   readonly tokens: number;
 }
 
-export class TokenTable {
+export class TokenTable implements Table {
+  readonly rowTypes = ['tokens', 'join-token', 'api-token', 'removal'] as const;
   readonly #join = new Map<TokenId, JoinToken>();
   readonly #api = new Map<TokenId, ApiToken>();
   /** The number of each join token, in the order in which they were made, from 1. */

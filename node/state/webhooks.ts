@@ -1,11 +1,13 @@
 /** The table of webhooks: which there are, and the runs that each is still to be told of. */
 
 import type { Command } from '../../protocols/schema/command.ts';
+import { supports } from '../../protocols/schema/features.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import type { SealedSecret } from '../../protocols/schema/secret.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../protocols/schema/webhook.ts';
 import type { RowOf } from './image.ts';
+import type { Table } from './table.ts';
 
 /** Runs end all the time, so what is pending is changed in place. */
 type Kept = Omit<WebhookState, 'pending'> & { readonly pending: Map<string, number> };
@@ -21,7 +23,8 @@ function receives(webhook: Webhook, tenant: string, functionName: string | undef
   return webhook.functionName === functionName && (webhook.tenant === undefined || webhook.tenant === tenant);
 }
 
-export class WebhookTable {
+export class WebhookTable implements Table {
+  readonly rowTypes = ['webhook', 'webhook-events'] as const;
   /** By id, oldest first. */
   readonly #kept = new Map<string, Kept>();
 
@@ -88,8 +91,9 @@ export class WebhookTable {
     return true;
   }
 
-  /** @param splits whether pending events get rows of their own, which level 1 cannot read */
-  *rows(splits: boolean): Generator<RowOf<'webhook' | 'webhook-events'>> {
+  /** Pending events get rows of their own, except at level 1, which cannot read those. */
+  *rows(featureLevel: number): Generator<RowOf<'webhook' | 'webhook-events'>> {
+    const splits = supports(featureLevel, 'runHistory');
     for (const state of this.all()) {
       yield { type: 'webhook', state: splits ? { ...state, pending: [] } : state };
       for (let at = 0; splits && at < state.pending.length; at += MAX_PENDING_EVENTS)
@@ -101,13 +105,10 @@ export class WebhookTable {
     }
   }
 
-  restoreEvents({ id, pending }: RowOf<'webhook-events'>): void {
+  restore(row: RowOf<'webhook' | 'webhook-events'>): void {
+    if (row.type === 'webhook') this.#kept.set(row.state.webhook.id, { ...row.state, pending: new Map() });
+    const { id, pending } = row.type === 'webhook' ? { ...row.state, id: row.state.webhook.id } : row;
     for (const { runId, endedAtMs } of pending) this.#kept.get(id)?.pending.set(runId, endedAtMs);
-  }
-
-  restore({ state }: RowOf<'webhook'>): void {
-    const pending = new Map(state.pending.map(({ runId, endedAtMs }) => [runId, endedAtMs]));
-    this.#kept.set(state.webhook.id, { ...state, pending });
   }
 
   clear(): void {

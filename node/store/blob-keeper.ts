@@ -11,7 +11,7 @@ import { ArchiveUnavailableError } from '../history/lookup.ts';
 import { loadSegment } from '../history/segment-reader.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { referencedBlobs, runBlobs } from '../state/blobs.ts';
+import { runBlobs } from '../state/blobs.ts';
 import type { Tables } from '../state/tables.ts';
 import type { BlobStore } from './blob-store.ts';
 
@@ -78,7 +78,7 @@ export class BlobKeeper {
 
   /** The SHA-256 of every file that the tables refer to. */
   named(): Set<string> {
-    return new Set([...referencedBlobs(this.#deps.tables)].map(({ sha256 }) => sha256));
+    return new Set([...this.#deps.tables.blobs()].map(({ sha256 }) => sha256));
   }
 
   /** The blobs of the runs in a segment. Null if no reachable node has the segment. */
@@ -92,7 +92,7 @@ export class BlobKeeper {
     if (this.#sweeping || !this.#deps.configuration().voters.includes(this.#deps.self)) return;
     this.#sweeping = true;
     try {
-      await this.#fetchMissing(referencedBlobs(this.#deps.tables));
+      await this.#fetchMissing(this.#deps.tables.blobs());
       for (const segment of this.#deps.tables.archive.segments) {
         if (this.#stops.length === 0) return;
         const blobs = this.#complete.has(segment) ? null : await this.blobsIn(segment);
@@ -152,9 +152,7 @@ export class BlobKeeper {
   async #fetch(sha256: string, size?: number): Promise<boolean> {
     if (await this.#deps.shelf.has(sha256)) return true;
     const maxBytes =
-      size ??
-      [...referencedBlobs(this.#deps.tables)].find((blob) => blob.sha256 === sha256)?.size ??
-      this.#maxBytes;
+      size ?? [...this.#deps.tables.blobs()].find((blob) => blob.sha256 === sha256)?.size ?? this.#maxBytes;
     const peers = this.#deps.mesh.peers().filter((peer) => peer.connected);
     const connected = new Set(peers.map(({ id }) => id));
     const { voters } = this.#deps.configuration();

@@ -11,6 +11,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { cp, rename, rm } from 'node:fs/promises';
 import { test } from 'node:test';
+import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { BUNDLE, DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { SQUARES } from './programs.ts';
@@ -19,8 +20,11 @@ import { runAsTenant } from './tenant-run.ts';
 const older = process.env.FSCHED_OLDER ?? '';
 const skip = older === '' && 'FSCHED_OLDER names no older version';
 
-const untilLevel2 = (node: DaemonProcess) =>
-  eventually('feature level 2', async () => (await node.get('/cluster')).json.feature_level === 2);
+const untilNewestLevel = (node: DaemonProcess) =>
+  eventually(
+    'the newest feature level',
+    async () => (await node.get('/cluster')).json.feature_level === SUPPORTED_LEVEL,
+  );
 
 function startWith(node: DaemonProcess, bundle: string): Promise<DaemonProcess> {
   node.bundle = bundle;
@@ -63,17 +67,20 @@ test('nodes are updated one after the other, the master last, and the cluster go
   const { json } = await cluster.first.get('/runs');
   assert.equal(json.runs.length, runs);
 
-  await untilLevel2(master);
+  await untilNewestLevel(master);
   await cluster.untilTablesAreEqual();
   const outdated = await cluster.join();
   await eventually('the old build to be refused', async () =>
-    outdated.logs.includes('the cluster is at level 2'),
+    outdated.logs.includes(`the cluster is at level ${SUPPORTED_LEVEL}`),
   );
   assert.equal((await master.get('/cluster')).json.members.length, 3);
   await outdated.kill('SIGKILL');
 
   await master.kill('SIGTERM');
-  await assert.rejects(startWith(master, older), /not a log of this version of fsched.*feature level 2/);
+  await assert.rejects(
+    startWith(master, older),
+    new RegExp(`not a log of this version of fsched.*feature level ${SUPPORTED_LEVEL}`),
+  );
   await startWith(master, BUNDLE);
   await cluster.untilTablesAreEqual();
 });
@@ -84,7 +91,7 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
   await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
   const { first } = cluster;
   await addCurrent(cluster, ['--join', first.meshTarget]);
-  // This one founds its own cluster at level 2, and gives that up when it is invited.
+  // This one founds its own cluster at the newest level, and gives that up when it is invited.
   const invited = await addCurrent(cluster, []);
   assert.equal((await first.post('/cluster/worker/add', { host: invited.meshTarget })).status, 200);
   await cluster.untilVoters(3);
@@ -96,7 +103,7 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
     env: master.environment,
     encoding: 'utf8',
   });
-  assert.match(status, /level 1; for level 2, upgrade or start node-1/);
+  assert.match(status, new RegExp(`level 1; for level ${SUPPORTED_LEVEL}, upgrade or start node-1`));
 
   // The old build reads the snapshots of the new one, both from a peer and after a rollback.
   await first.start();
@@ -113,7 +120,7 @@ test('a member that is rolled back with its old data directory is isolated', { s
   const saved = `${member.dataDir}.saved`;
   await cp(member.dataDir, saved, { recursive: true, filter: (path) => !path.endsWith('/work') });
   await Promise.all(cluster.nodes.map((node) => startWith(node, BUNDLE)));
-  await untilLevel2(master);
+  await untilNewestLevel(master);
   await member.kill('SIGTERM');
   await rm(member.dataDir, { recursive: true });
   await rename(saved, member.dataDir);

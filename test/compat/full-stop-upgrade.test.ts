@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { startAny } from './any-daemon.ts';
@@ -32,7 +33,10 @@ test('three nodes of 83533c5 keep their state, with a lagging member and an unfi
     eventually(`run ${id}`, async () => (await lagging.get(`/runs/${id}`)).json.result?.stdout);
   assert.equal(await output(finished), 'slept 0\n');
   assert.equal(await output(unfinished), 'slept 3\n');
-  await eventually('feature level 2', async () => (await lagging.get('/cluster')).json.feature_level === 2);
+  await eventually(
+    'the newest feature level',
+    async () => (await lagging.get('/cluster')).json.feature_level === SUPPORTED_LEVEL,
+  );
   assert.equal((await lagging.get('/cluster')).json.cluster_id, clusterId);
 
   const added = await cluster.join();

@@ -3,7 +3,6 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
 import { RunOutput } from '../../../node/service/run-output.ts';
-import { referencedBlobs } from '../../../node/state/blobs.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -41,7 +40,7 @@ test('failed and lost attempts keep their outcome and their blobs', () => {
       [2, 'node-b', 'lost', undefined],
     ],
   );
-  assert.ok([...referencedBlobs(tables)].some(({ sha256 }) => sha256 === stderr.sha256));
+  assert.ok([...tables.blobs()].some(({ sha256 }) => sha256 === stderr.sha256));
 });
 
 test('level 1 records nothing that released nodes do not', () => {

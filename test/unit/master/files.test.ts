@@ -3,7 +3,6 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { FileService } from '../../../node/master/files/file-service.ts';
 import { OutputIntake } from '../../../node/master/files/output-intake.ts';
-import { referencedBlobs } from '../../../node/state/blobs.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { Tables } from '../../../node/state/tables.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -59,7 +58,7 @@ test('an upload needs the feature level and a quorum, and concurrent uploads sha
 test('an expired upload is retained for its run, and outputs and values survive a snapshot', async () => {
   const { upload, files, tables, apply, clock } = setUp();
   const retained = (from: Tables) =>
-    [...referencedBlobs(from)]
+    [...from.blobs()]
       .map(({ sha256 }) => sha256[0])
       .sort()
       .join('');

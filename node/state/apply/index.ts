@@ -1,0 +1,34 @@
+/** Routes each command to its handler. A command without a handler does not compile. */
+import type { Command } from '../../../protocols/schema/command.ts';
+import type { State } from '../registry.ts';
+import type { ApplyResult } from '../types.ts';
+import { ACCESS_HANDLERS } from './access.ts';
+import { ARRAY_HANDLERS } from './arrays.ts';
+import type { CommandOf, Handlers } from './handler.ts';
+import { HISTORY_HANDLERS } from './history.ts';
+import { MEMBER_HANDLERS } from './members.ts';
+import { MODEL_HANDLERS } from './models.ts';
+import { RUN_HANDLERS } from './runs.ts';
+import { SCHEDULE_HANDLERS } from './schedules.ts';
+import { TASK_HANDLERS } from './tasks.ts';
+import { WEBHOOK_HANDLERS } from './webhooks.ts';
+
+const HANDLERS: Handlers = {
+  ...ACCESS_HANDLERS,
+  ...ARRAY_HANDLERS,
+  ...HISTORY_HANDLERS,
+  ...MEMBER_HANDLERS,
+  ...MODEL_HANDLERS,
+  ...RUN_HANDLERS,
+  ...SCHEDULE_HANDLERS,
+  ...TASK_HANDLERS,
+  ...WEBHOOK_HANDLERS,
+};
+
+export function applyCommand<T extends Command['type']>(
+  state: State,
+  type: T,
+  command: CommandOf<T>,
+): ApplyResult {
+  return HANDLERS[type](state, command);
+}

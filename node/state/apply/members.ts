@@ -1,0 +1,49 @@
+/** Commands that change membership and the feature level. */
+import { advertisedLevel, supports } from '../../../protocols/schema/features.ts';
+import { FULL, NOT_FOUND, OK, STALE } from '../results.ts';
+import { changed, type Handlers } from './handler.ts';
+
+export const MEMBER_HANDLERS = {
+  'member-put': (state, { member }) => {
+    const isKnown = state.members.has(member.id);
+    if (!isKnown && state.members.isFull) return FULL;
+    // An address update may reach the log after the member's removal. Rejoining needs a token.
+    if (!isKnown && state.tokens.removedAt(member.id) !== null) return { ok: false, code: 'REMOVED' };
+    state.members.put(member);
+    return changed(state, 'members');
+  },
+  'member-admit': (state, command) => {
+    if (advertisedLevel(command) < state.versions.featureLevel) return { ok: false, code: 'OUTDATED' };
+    const { member, tokenId, atMs } = command;
+    const isKnown = state.members.has(member.id);
+    if (!isKnown && state.members.isFull) return FULL;
+    const fault = state.tokens.use(member.id, isKnown, tokenId, atMs);
+    if (fault !== null) return { ok: false, code: fault };
+    // A join proof can be replayed, so it never updates an existing member.
+    if (isKnown) return OK;
+    state.members.put(member);
+    return changed(state, 'members');
+  },
+  'member-remove': (state, { id, atMs }) => {
+    const member = state.members.get(id);
+    if (!member) return NOT_FOUND;
+    state.members.delete(id);
+    state.tokens.remove(member, atMs);
+    state.clusterKeys.memberRemoved();
+    return changed(state, 'members');
+  },
+  'member-drain': (state, { id, drained }) => {
+    if (!state.members.has(id)) return NOT_FOUND;
+    state.members.setDrained(id, drained);
+    return changed(state, 'members');
+  },
+  'feature-level': ({ versions, members, runs }, command) => {
+    const checked = new Set(command.members);
+    if (command.level <= versions.featureLevel || members.all().some(({ id }) => !checked.has(id)))
+      return STALE;
+    if (!versions.supports('runHistory') && supports(command.level, 'runHistory')) runs.beginHistory();
+    versions.featureLevel = command.level;
+    return OK;
+  },
+  'master-begin': () => OK,
+} satisfies Partial<Handlers>;

@@ -1,0 +1,64 @@
+/** Commands for tasks and uploaded files. */
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
+import { keyOfFunction, withEnvironment } from '../task-versions.ts';
+import { changed, type Handlers } from './handler.ts';
+
+export const TASK_HANDLERS = {
+  'task-create': (state, { task }) => {
+    if (state.tasks.get(task.id)) return EXISTS;
+    if (!state.clusterKeys.accepts(task.secrets)) return STALE;
+    state.tasks.add(task);
+    return changed(state, 'tasks');
+  },
+  'task-delete': (state, { taskId, keepsVersions }) => {
+    const task = state.tasks.get(taskId);
+    if (!task) return NOT_FOUND;
+    if (state.runs.active.all().some(({ spec }) => spec.taskId === taskId)) return IN_USE;
+    if (keepsVersions && !task.staged) {
+      const versions = state.tasks.versionsOf(task.name, tenantOf(task));
+      const next = versions[versions.findIndex(({ id }) => id === taskId) + 1];
+      if (next !== undefined) state.tasks.replace(next);
+    }
+    state.tasks.delete(task);
+    if (state.profiles.drop(taskId)) changed(state, 'profiles');
+    if (state.runTimes.drop(taskId)) changed(state, 'observations');
+    return changed(state, 'tasks');
+  },
+  'task-secrets': (state, { taskId, secrets }) => {
+    const task = state.tasks.get(taskId);
+    if (!task) return NOT_FOUND;
+    if (!state.clusterKeys.accepts(secrets)) return STALE;
+    state.tasks.replace({ ...task, secrets });
+    return changed(state, 'tasks');
+  },
+  'task-limit': (state, { taskId, maxRunning }) => {
+    const task = state.tasks.get(taskId);
+    if (!task) return NOT_FOUND;
+    for (const version of state.tasks.all()) {
+      if (keyOfFunction(version) !== keyOfFunction(task)) continue;
+      const { maxRunning: _, ...rest } = version;
+      state.tasks.replace({ ...rest, ...(maxRunning !== null && { maxRunning }) });
+    }
+    return changed(state, 'tasks');
+  },
+  'task-environment': (state, { taskId, environment }) => {
+    const task = state.tasks.get(taskId);
+    if (!task) return NOT_FOUND;
+    const next = withEnvironment(task, environment);
+    if (next === null) return STALE;
+    state.tasks.replace(next);
+    return changed(state, 'tasks');
+  },
+  'file-put': (state, command) => {
+    state.files.put(command.file);
+    return changed(state, 'tasks');
+  },
+  'file-delete': (state, command) => (state.files.delete(command) ? changed(state, 'tasks') : NOT_FOUND),
+  'files-expire': (state, command) => {
+    state.files.deleteWhere(
+      (file) => file.uploadedAtMs < command.uploadedBeforeMs && !state.arrays.needsFile(file),
+    );
+    return changed(state, 'tasks');
+  },
+} satisfies Partial<Handlers>;

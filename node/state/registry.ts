@@ -1,0 +1,42 @@
+/** The list of tables. Snapshots, restores, fingerprints and blob references all derive from it. */
+
+import { ArchiveTable } from './archive.ts';
+import { ArrayTable } from './arrays.ts';
+import { AuditTrail } from './audit-trail.ts';
+import { ClusterKeyTable } from './cluster-keys.ts';
+import { FileTable } from './files.ts';
+import { MemberTable } from './members.ts';
+import { ModelTable } from './models.ts';
+import { ProfileTable } from './profiles.ts';
+import { RunTimeTable } from './run-times.ts';
+import { type RunRetention, RunTable } from './runs.ts';
+import { ScheduleTable } from './schedules.ts';
+import type { Table } from './table.ts';
+import { TaskTable } from './tasks.ts';
+import { TenantTable } from './tenants.ts';
+import { TokenTable } from './tokens.ts';
+import { VersionTable } from './versions.ts';
+import { WebhookTable } from './webhooks.ts';
+
+/** The order is that of the rows in a snapshot, so new tables go at the end. */
+export const createState = (retention: RunRetention) =>
+  ({
+    versions: new VersionTable(),
+    clusterKeys: new ClusterKeyTable(),
+    models: new ModelTable(),
+    tokens: new TokenTable(),
+    tenants: new TenantTable(),
+    members: new MemberTable(),
+    tasks: new TaskTable(),
+    profiles: new ProfileTable(),
+    runTimes: new RunTimeTable(),
+    runs: new RunTable(retention),
+    audit: new AuditTrail(),
+    schedules: new ScheduleTable(),
+    webhooks: new WebhookTable(),
+    archive: new ArchiveTable(),
+    files: new FileTable(),
+    arrays: new ArrayTable(),
+  }) satisfies Record<string, Table>;
+
+export type State = Readonly<ReturnType<typeof createState>>;

@@ -1,0 +1,134 @@
+/** The table of runs that are not archived: records, idempotency keys and the order in which runs finished. */
+
+import type { BlobRef } from '../../protocols/schema/files.ts';
+import { isTerminal, MAX_KEPT_RUNS, type Run } from '../../protocols/schema/run.ts';
+import { ActiveRuns } from './active-runs.ts';
+import { runBlobs } from './blobs.ts';
+import { IDS_A_ROW, type RowOf } from './image.ts';
+import { recordBytes } from './record-size.ts';
+import type { Table } from './table.ts';
+
+const KEPT_FINISHED_BYTES = 64 * 1024 * 1024;
+
+/** Limits on finished runs in a cluster that has no archive yet. */
+export interface RunRetention {
+  readonly keptFinishedRuns?: number;
+  readonly keptFinishedBytes?: number;
+}
+
+export class RunTable implements Table {
+  readonly rowTypes = ['run', 'finished'] as const;
+  readonly active = new ActiveRuns();
+  readonly #runs = new Map<string, Run>();
+  readonly #idByKey = new Map<string, string>();
+  readonly #finished = new Set<string>();
+  readonly #retention: RunRetention;
+  /** Reused between evictions, because a new iterator would first skip every deleted entry. */
+  #oldest: Iterator<string, undefined> | null = null;
+  #finishedBytes = 0;
+
+  constructor(retention: RunRetention) {
+    this.#retention = retention;
+  }
+
+  get isEmpty(): boolean {
+    return this.#runs.size === 0;
+  }
+
+  get finishedSize(): { readonly count: number; readonly bytes: number } {
+    return { count: this.#finished.size, bytes: this.#finishedBytes };
+  }
+
+  /** In creation order. */
+  all(): IterableIterator<Run> {
+    return this.#runs.values();
+  }
+
+  get(id: string): Run | undefined {
+    return this.#runs.get(id);
+  }
+
+  withKey(idempotencyKey: string | null): Run | undefined {
+    const id = idempotencyKey === null ? undefined : this.#idByKey.get(idempotencyKey);
+    return id === undefined ? undefined : this.#runs.get(id);
+  }
+
+  /** In the order in which they finished. */
+  *finished(): Generator<Run> {
+    for (const id of this.#finished) {
+      const run = this.#runs.get(id);
+      if (run) yield run;
+    }
+  }
+
+  /** Adds or replaces a record. */
+  put(run: Run): void {
+    this.#store(run);
+    if (isTerminal(run)) this.#finished.add(run.spec.id);
+  }
+
+  /** Removes a finished run. */
+  forget(id: string): void {
+    const run = this.#runs.get(id);
+    if (run) this.#finishedBytes -= recordBytes(run);
+    const key = run?.spec.idempotencyKey ?? null;
+    if (key !== null) this.#idByKey.delete(key);
+    this.#finished.delete(id);
+    this.#runs.delete(id);
+  }
+
+  /** Removes the runs that finished first, until the retention limits are met. */
+  evictOldest(): void {
+    const { keptFinishedRuns = MAX_KEPT_RUNS, keptFinishedBytes = KEPT_FINISHED_BYTES } = this.#retention;
+    while (
+      this.#finished.size > keptFinishedRuns ||
+      (this.#finishedBytes > keptFinishedBytes && this.#finished.size > 1)
+    ) {
+      this.#oldest ??= this.#finished.values();
+      const { value: id } = this.#oldest.next();
+      if (id === undefined) return;
+      this.forget(id);
+    }
+  }
+
+  /** Numbers the existing runs. Later serials are versions of this table, which exceed the number of runs. */
+  beginHistory(): void {
+    // An idle iterator retains every backing store that its set has had since.
+    this.#oldest = null;
+    for (const [serial, run] of [...this.#runs.values()].entries()) this.#store({ ...run, serial });
+  }
+
+  *rows(): Iterable<RowOf<'run' | 'finished'>> {
+    for (const run of this.#runs.values()) yield { type: 'run', run };
+    const ids = [...this.#finished];
+    for (let at = 0; at < ids.length; at += IDS_A_ROW)
+      yield { type: 'finished', ids: ids.slice(at, at + IDS_A_ROW) };
+  }
+
+  restore(row: RowOf<'run' | 'finished'>): void {
+    if (row.type === 'run') this.#store(row.run);
+    else for (const id of row.ids) this.#finished.add(id);
+  }
+
+  *blobs(): Iterable<BlobRef> {
+    for (const run of this.#runs.values()) yield* runBlobs(run);
+  }
+
+  clear(): void {
+    for (const index of [this.#runs, this.#idByKey, this.#finished, this.active]) index.clear();
+    this.#oldest = null;
+    this.#finishedBytes = 0;
+  }
+
+  #store(run: Run): void {
+    const { id, idempotencyKey } = run.spec;
+    const before = this.#runs.get(id);
+    this.#runs.set(id, run);
+    if (before === undefined && idempotencyKey !== null) this.#idByKey.set(idempotencyKey, id);
+    if (before !== undefined && isTerminal(before)) this.#finishedBytes -= recordBytes(before);
+    if (isTerminal(run)) {
+      this.active.delete(id);
+      this.#finishedBytes += recordBytes(run);
+    } else this.active.put(run);
+  }
+}
