@@ -1,0 +1,84 @@
+/** Builds authentication, the REST server and the backend behind it. */
+import type { NodeConfig } from '../config/config.ts';
+import { VERSION } from '../lib/version.ts';
+import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
+import { createRestServer } from '../rest/server.ts';
+import type { TlsFiles } from '../rest/tls.ts';
+import { DaemonBackend } from '../service/backend.ts';
+import { invite } from '../service/invitation.ts';
+import { TokenAuthenticator } from '../service/token-auth.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { MasterParts } from './master.ts';
+import type { MembershipParts } from './membership.ts';
+import type { StorageParts } from './storage.ts';
+import type { SyncParts } from './sync.ts';
+import type { WorkerParts } from './worker.ts';
+
+export type ApiParts = ReturnType<typeof createApi>;
+
+export function createApi(
+  context: Context,
+  parts: StorageParts & ClusterParts & SyncParts & MasterParts & WorkerParts & MembershipParts,
+) {
+  const { config, ports, log, health, changed } = context;
+  const { reserve, launcher, apiToken, shelf, loopback } = parts;
+  const { common, mesh, watch, events, digests, traces } = parts;
+  const { host, history, keeper } = parts;
+  const { master } = parts;
+  const { enforcement, farewell } = parts;
+  const { membership, clusterId, knownPeers } = parts;
+
+  const identity = { name: config.name, version: VERSION };
+  const mayLag = (): boolean => backend.authority().kind === 'other';
+  const bearers = new TokenAuthenticator(
+    { self: mesh.id, name: config.name, apiToken },
+    { ...common, mayLag },
+  );
+  const backend: DaemonBackend = new DaemonBackend(identity, {
+    ...common,
+    bearers,
+    history,
+    clusterId,
+    master,
+    changed,
+    shelf,
+    keeper,
+    watch,
+    events,
+    host,
+    enforcement,
+    isRemoved: () => membership.isRemoved,
+    staleMs: () => digests.staleMs(),
+    invite: (target) =>
+      invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
+    farewell: () => farewell.trouble,
+    troubles: () => health.warnings(),
+    room: () => reserve.room,
+    starts: () => launcher.starts,
+    limits: () => launcher.limitStatus,
+    logger: log('blobs'),
+  });
+  const trusted = (): ReadonlySet<number> => trustedUsers(process.geteuid?.() ?? -1, launcher.speaksAsDaemon);
+  const callers = new LocalCallers({ trusted }, { owners: loopback });
+  const rest = createRestServer(
+    {
+      ...config.rest,
+      tls: tlsFilesOf(config),
+      allowedHosts: config.allowedHost,
+      proxyTimeout: config.proxyTimeout,
+      rateLimit: config.rateLimit,
+      maxUploadBytes: config.maxUploadBytes,
+      maxFileBytes: config.maxFileBytes,
+    },
+    {
+      ...{ ...ports, ...traces, backend, logger: log('rest') },
+      localUser: (socket) => callers.trusted(socket),
+    },
+  );
+  health.add(() => rest.certificateTrouble());
+  return { backend, bearers, rest };
+}
+
+const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>
+  tlsCert === null || tlsKey === null ? null : { certFile: tlsCert, keyFile: tlsKey };

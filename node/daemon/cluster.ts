@@ -1,0 +1,128 @@
+/** Builds the replicated state, the mesh and consensus. */
+import { join } from 'node:path';
+import type { ClusterDigest } from '../../protocols/schema/capacity.ts';
+import { traceIdOf } from '../../protocols/schema/trace.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { ConsensusDriver } from '../consensus/driver.ts';
+import type { Logger } from '../lib/ports.ts';
+import { VERSION } from '../lib/version.ts';
+import { CapacityBoard } from '../membership/capacity-board.ts';
+import { Door } from '../membership/door.ts';
+import { LevelGuard } from '../membership/level-guard.ts';
+import { openMesh } from '../mesh/libp2p-mesh.ts';
+import { LAN } from '../net/join-targets.ts';
+import { systemClock, systemRandom } from '../os/adapters.ts';
+import { EventLog } from '../service/events/event-log.ts';
+import { RunWatch } from '../service/run-watch.ts';
+import { DigestCache } from '../service/status/digest-cache.ts';
+import { StateCheck } from '../service/status/state-check.ts';
+import { Tables } from '../state/tables.ts';
+import type { ApplyResult } from '../state/types.ts';
+import type { OtlpTracing } from '../tracing/otlp-tracing.ts';
+import type { Context } from './context.ts';
+import { fetchPart } from './rpc-router.ts';
+import type { StorageParts } from './storage.ts';
+
+export type ClusterParts = Awaited<ReturnType<typeof openCluster>>;
+
+export async function openCluster(context: Context, parts: StorageParts, isMaster: () => boolean) {
+  const { config, options, stack, clock, ports, log, health, onFatal, startServices } = context;
+  const { store, token, shelf } = parts;
+
+  const tables = new Tables();
+  const board = new CapacityBoard({ clock, logger: log('membership') });
+  tables.onApplied((command, { ok }) => {
+    if (ok && command.type === 'member-remove') board.forget(command.id);
+  });
+  tables.onReplaced(() => board.keepOnly((id) => tables.member(id) !== undefined));
+  const levels = new LevelGuard({ tables, board, store, onFatal });
+  const watch = new RunWatch({ tables, clock });
+  const events = new EventLog({}, { tables });
+
+  const digests = new DigestCache({ status: () => consensus.status(), clock });
+  const heard = (): ClusterDigest | null => digests.newest;
+  const check = new StateCheck({}, { tables, heard });
+  startServices(check);
+  const caughtUp = (): boolean => isMaster() || digests.isCaughtUp();
+  const door = new Door({ token }, { tables, caughtUp, clock });
+  const mesh = stack.use(
+    await openMesh(
+      {
+        listen: config.listen,
+        announce: config.announce,
+        mdns: config.mdns || config.join.includes(LAN),
+        keyFile: join(config.dataDir, 'peer-key'),
+        allowDial: config.allowDial,
+        trustedTargets: config.join,
+      },
+      { ...ports, logger: log('mesh'), shelf, door },
+    ),
+  );
+  const tracing = await openTracing(config, { node: mesh.id, logger: log('tracing') });
+  if (tracing !== null) {
+    stack.use(tracing);
+    options.logger.traceOfRun = (id) => {
+      const at = tracing.ofRun(tables.run(id)?.spec ?? { id });
+      return at && traceIdOf(at);
+    };
+  }
+  const traces = tracing === null ? {} : { tracing };
+  const link = {
+    send: (to: string, frame: Uint8Array) => {
+      if (!levels.isOutdated(to)) mesh.sendRaftFrame(to, frame);
+    },
+  };
+  const consensus = new ConsensusDriver<ApplyResult>(
+    {
+      id: mesh.id,
+      heartbeatMs: config.heartbeatMs,
+      electionTimeoutMs: config.electionTimeoutMs,
+      imageEntries: config.compactAfter,
+      keptEntries: Math.floor(config.compactAfter / 5),
+      onFatal,
+    },
+    {
+      ...ports,
+      store,
+      machine: tables,
+      logger: log('consensus'),
+      link,
+      fetchPart: (...part) => fetchPart(mesh, ...part),
+    },
+  );
+  const common = { consensus, tables, board, mesh, clock };
+
+  health.addFirst(() => consensus.trouble);
+  health.add(() => check.trouble);
+  return {
+    common,
+    tables,
+    board,
+    mesh,
+    consensus,
+    levels,
+    watch,
+    events,
+    digests,
+    heard,
+    caughtUp,
+    check,
+    traces,
+  };
+}
+
+/** Null: nobody collects traces, and nothing of what would tell them is loaded. */
+async function openTracing(
+  { otlpEndpoint: endpoint, name }: NodeConfig,
+  { node, logger }: { readonly node: string; readonly logger: Logger },
+): Promise<OtlpTracing | null> {
+  if (endpoint === null) return null;
+  const { OtlpTracing } = await import('../tracing/otlp-tracing.ts');
+  const resource = {
+    'service.name': 'fsched',
+    'service.version': VERSION,
+    'service.instance.id': node,
+    'fsched.node.name': name,
+  };
+  return new OtlpTracing({ endpoint, resource }, { clock: systemClock, random: systemRandom, logger });
+}

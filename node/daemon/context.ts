@@ -1,0 +1,54 @@
+/** What every stage of the composition root receives. */
+import type { Environment, NodeConfig } from '../config/config.ts';
+import type { Logger } from '../lib/ports.ts';
+import { Signal } from '../lib/signal.ts';
+import type { Emulate } from '../llc/choose-partitions.ts';
+import { systemClock, systemRandom } from '../os/adapters.ts';
+import { Health } from './health.ts';
+import type { DaemonLog } from './log.ts';
+
+export interface StartOptions {
+  readonly logger: DaemonLog;
+  /** PATH, where programs are looked for. */
+  readonly searchPath: string;
+  /** LANG of the programs that are run. @default C.UTF-8 */
+  readonly lang?: string | undefined;
+  /** The daemon's variables, from which builds take registry, proxy and CA settings. @default none */
+  readonly environment?: Environment;
+  /** For tests that look behind the emulated kernel, or break it. @default see `ChoiceDependencies` */
+  readonly emulate?: Emulate;
+}
+
+export type Context = ReturnType<typeof createContext>;
+
+interface Service {
+  start(): void;
+  stop(): void | Promise<void>;
+}
+
+/** @param stack stops everything that was added to it, in reverse order */
+export function createContext(config: NodeConfig, options: StartOptions, stack: AsyncDisposableStack) {
+  const { promise: failed, resolve: onFatal } = Promise.withResolvers<Error>();
+  const changed = new Signal();
+  return {
+    config,
+    options,
+    stack,
+    clock: systemClock,
+    ports: { clock: systemClock, random: systemRandom },
+    log: (room: string): Logger => options.logger.child({ room }),
+    health: new Health(),
+    failed,
+    onFatal,
+    /** Raised when this node's capacity or the leader changes. */
+    changed,
+    onChange: (): void => changed.raise(),
+    /** Starts services whose `start` is synchronous, and stops them with the daemon. */
+    startServices: (...services: readonly Service[]): void => {
+      for (const service of services) {
+        service.start();
+        stack.defer(() => service.stop());
+      }
+    },
+  };
+}

@@ -1,0 +1,62 @@
+/** Builds the master role, which is active only while this node leads. */
+import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
+import type { Run } from '../../protocols/schema/run.ts';
+import { Master } from '../master/master.ts';
+import { DialRules } from '../net/dial-rules.ts';
+import { postBy } from '../net/http-post.ts';
+import { watchLag } from '../os/adapters.ts';
+import { presentEvent } from '../rest/schemas/webhooks.ts';
+import { MasterLifecycle } from '../service/master-lifecycle.ts';
+import { EventLoopMonitor } from '../service/status/event-loop-monitor.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { StorageParts } from './storage.ts';
+import type { SyncParts } from './sync.ts';
+
+/** So long a webhook may take to answer. */
+const WEBHOOK_TIMEOUT_MS = 15_000;
+
+export type MasterParts = ReturnType<typeof createMasterRole>;
+
+export function createMasterRole(context: Context, parts: StorageParts & ClusterParts & SyncParts) {
+  const { config, clock, ports, log, health, onChange } = context;
+  const { token, shelf, functions, keys } = parts;
+  const { common, tables, consensus, watch, traces } = parts;
+  const { host, history } = parts;
+
+  const masterParts = {
+    history,
+    ...common,
+    ...traces,
+    ...ports,
+    shelf,
+    bundles: functions.bundles,
+    keys,
+    host,
+    watch,
+    post: postBy(
+      { timeoutMs: WEBHOOK_TIMEOUT_MS },
+      new DialRules({ listen: config.listen, allowed: config.allowDial }),
+    ),
+    eventOf: (run: Run) => presentEvent(run, tables.task(run.spec.taskId)?.name ?? null),
+    ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
+    logger: log('master'),
+  };
+  const createMaster = (): Master => new Master(config, masterParts);
+  const seat = new MasterLifecycle({
+    consensus,
+    watch,
+    onChange,
+    create: createMaster,
+    clock,
+    logger: log('master'),
+  });
+  const master = (): Master | null => seat.master;
+  const handOver = (): boolean => master()?.succession.begin(null).ok === true;
+  const loop = new EventLoopMonitor(config, { readLag: watchLag(), handOver, clock, logger: log('service') });
+
+  health.add(() => loop.trouble);
+  health.add(() => seat.master?.archiver.trouble);
+  health.add(() => seat.master?.scheduler.trouble);
+  return { seat, master, loop };
+}

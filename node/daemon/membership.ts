@@ -1,0 +1,62 @@
+/** Builds peer discovery and membership, and founds or joins the cluster. */
+import { join } from 'node:path';
+import { Discovery } from '../membership/discovery.ts';
+import { HeldToken } from '../membership/held-token.ts';
+import { Membership } from '../membership/membership.ts';
+import { placesOf, Reach } from '../membership/reach.ts';
+import { Seeker } from '../membership/seeker.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import { StartError } from './preflight.ts';
+import type { StorageParts } from './storage.ts';
+import type { SyncParts } from './sync.ts';
+import type { WorkerParts } from './worker.ts';
+
+export type MembershipParts = Awaited<ReturnType<typeof openMembership>>;
+
+export async function openMembership(
+  context: Context,
+  parts: StorageParts & ClusterParts & SyncParts & WorkerParts,
+) {
+  const { config, clock, ports, log, health } = context;
+  const { store, apiToken } = parts;
+  const { common, tables, mesh } = parts;
+  const { keyKeeper } = parts;
+  const { worker } = parts;
+
+  const heldToken = new HeldToken(
+    { ownFile: join(config.dataDir, 'join-token'), givenFile: config.tokenFile },
+    { tables, clock, logger: log('membership') },
+  );
+  // Ends what it runs and reports none of it: the master queues it again elsewhere.
+  const onRemoved = (): void => {
+    worker.abandonAll();
+    keyKeeper.forget();
+  };
+  const discovery = new Discovery(
+    { targets: config.join },
+    { neighbours: () => mesh.neighbours(), logger: log('membership') },
+  );
+  const membership = new Membership(
+    { name: config.name, join: config.join, apiToken },
+    { ...common, ...ports, store, discovery, onRemoved, logger: log('membership') },
+  );
+  const seeker = new Seeker({ ...common, discovery, logger: log('membership') });
+  const reach = new Reach({ joined: await placesOf(config.join) }, { mesh, tables });
+  const clusterId = (): string | null => membership.clusterId;
+  const knownPeers = membership.knownPeers.bind(membership);
+
+  health.add(() => heldToken.trouble);
+  health.add(() => reach.trouble);
+  return { membership, heldToken, seeker, reach, clusterId, knownPeers };
+}
+
+export async function joinCluster(context: Context, parts: MembershipParts): Promise<void> {
+  const { stack, log } = context;
+  const { membership, reach } = parts;
+
+  stack.defer(() => membership.stop());
+  const joined = await membership.start();
+  if (!joined.ok) throw new StartError('MEMBERSHIP', joined.error.message);
+  if (reach.trouble !== null) log('mesh').warn({}, reach.trouble);
+}

@@ -1,0 +1,110 @@
+/** Builds what other members use: status gossip, RPCs and blob pushes. Connects them to the mesh. */
+import { VERSION } from '../lib/version.ts';
+import { loadIdentity } from '../membership/cluster-identity.ts';
+import { Gossiper } from '../service/status/gossiper.ts';
+import { NodeStatusReporter } from '../service/status/node-status.ts';
+import { resultBlobs } from '../state/blobs.ts';
+import { PushIntake } from '../store/push-intake.ts';
+import { readMachine } from '../worker/machine.ts';
+import type { ApiParts } from './api.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { MasterParts } from './master.ts';
+import type { MembershipParts } from './membership.ts';
+import { runsTwice } from './preflight.ts';
+import { RpcRouter } from './rpc-router.ts';
+import type { StorageParts } from './storage.ts';
+import type { SyncParts } from './sync.ts';
+import type { WorkerParts } from './worker.ts';
+
+type PeerParts = ReturnType<typeof createPeerServices>;
+
+export function createPeerServices(
+  context: Context,
+  parts: StorageParts & ClusterParts & SyncParts & MasterParts & WorkerParts & MembershipParts & ApiParts,
+) {
+  const { config, options, clock, log, health, onFatal, changed } = context;
+  const { reserve, launcher, functions } = parts;
+  const { common, tables, board, mesh, heard, check } = parts;
+  const { host, keeper, modelKeeper, keyKeeper, maxBytes } = parts;
+  const { seat, master } = parts;
+  const { worker, topology, profilers, interpreters, enforcement, farewell } = parts;
+  const { clusterId } = parts;
+  const { rest } = parts;
+
+  const takesRuns = (): boolean => reserve.shortage === null && farewell.trouble === null;
+  const self = new NodeStatusReporter(
+    { name: config.name, version: VERSION, labels: config.label, memoryLimit: config.memoryLimit },
+    {
+      ...common,
+      clusterId,
+      topology,
+      worker,
+      profilers,
+      interpreters,
+      functions,
+      launcher,
+      host,
+      modelKeeper,
+      seat,
+      check,
+      readMachine,
+      takesRuns,
+      troubles: () => health.warnings(),
+      enforcement,
+      heard,
+      rest,
+    },
+  );
+  const gossiper = new Gossiper({
+    ...{ mesh, board, self, changed, clock },
+    members: () => tables.members().length,
+  });
+  // Whoever says that there is another is not believed: this node looks itself, and ends only if it finds an older one.
+  const meetTwin = async (addresses: readonly string[]): Promise<void> => {
+    const twin = await mesh.findTwin(addresses);
+    if (twin === null) return;
+    const reason = runsTwice(twin);
+    log('mesh').error({}, reason.message);
+    onFatal(reason);
+  };
+  const control = new RpcRouter({
+    ...common,
+    ...{ master, worker, keys: keyKeeper, log: options.logger, meetTwin },
+  });
+  const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
+  tables.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
+  return { self, gossiper, control, pushGate };
+}
+
+export async function startMesh(
+  parts: StorageParts & ClusterParts & MembershipParts & ApiParts & PeerParts,
+): Promise<void> {
+  const { store } = parts;
+  const { board, mesh, consensus, levels, digests } = parts;
+  const { membership } = parts;
+  const { rest } = parts;
+  const { self, control, pushGate } = parts;
+
+  // Nobody listens for this node yet, so whoever answers with its key where it was last is another process.
+  const known = await loadIdentity(store);
+  const twin = await mesh.findTwin(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
+  if (twin !== null) throw runsTwice(twin);
+  await mesh.start({
+    pushGate,
+    onRaftFrame: (from, frame) => {
+      if (!levels.isOutdated(from)) consensus.receive(from, frame);
+    },
+    onControl: (from, request) => control.answer(from, request),
+    onHttp: (from, stream) => rest.acceptForwarded(stream, from),
+    onCapacity: (notice) => board.hear(levels.screen(notice)),
+    onDigest: (digest) => digests.hear(digest),
+    onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
+    onInspect: () => self.inspection(),
+    // A member that is connected again needs no word: the next heartbeat finds out what it lacks.
+    onPeerChange: (id, connected) => {
+      if (!connected) consensus.peerLost(id);
+    },
+    onTwins: (id) => board.forget(id),
+  });
+}

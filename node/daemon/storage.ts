@@ -1,0 +1,96 @@
+/** Opens the data directory. The executor is created here because its leftovers may be what fills the disk. */
+import { join } from 'node:path';
+import type { NodeConfig } from '../config/config.ts';
+import { openLauncher } from '../launcher/open-launcher.ts';
+import { LoopbackGuard } from '../os/loopback-guard.ts';
+import { SocketOwners } from '../os/socket-owners.ts';
+import { KeyRing } from '../secrets/key-ring.ts';
+import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
+import { chooseRunAs } from '../worker/isolation/run-user.ts';
+import { openWorkDirectory } from '../worker/workspace/work-directory.ts';
+import type { Context, StartOptions } from './context.ts';
+import { openDataDirectory, openDisk } from './data-directory.ts';
+import { FunctionSupport } from './function-support.ts';
+
+export type StorageParts = Awaited<ReturnType<typeof openStorage>>;
+
+export async function openStorage(context: Context, ensureBlob: (sha256: string) => Promise<boolean>) {
+  const { config, options, stack, clock, log, health, onChange } = context;
+
+  const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
+  const { reserve, ballast } = disk;
+  const native = await openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
+  const slowness = native.ok ? null : `programs take longer to start, from the node itself: ${native.error}`;
+  if (slowness !== null) log('launcher').warn({}, slowness);
+  const launcher = new ProcessExecutor(launcherOptions(config, options), {
+    clock,
+    logger: log('worker'),
+    disk: disk.watch,
+    shortage: () => reserve.shortage,
+    functions: () => functions.services,
+    native: native.ok ? stack.use(native.value) : null,
+  });
+  const makeRoom = async (): Promise<boolean> => (await ballast.giveUp()) || launcher.sweep();
+  const { store, token, apiToken, shelf } = await openDataDirectory(
+    config,
+    options.logger,
+    { ...disk, makeRoom },
+    stack,
+  );
+  const loopback = new LoopbackGuard({ sockets: new SocketOwners(), clock });
+  const functions: FunctionSupport = new FunctionSupport(
+    { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
+    {
+      blobs: shelf,
+      ensureBlob,
+      shortage: () => reserve.shortage,
+      guardLoopback: () => loopback.enter(),
+      clock,
+      logger: log('worker'),
+    },
+  );
+  const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
+  health.add(() => reserve.shortage);
+  health.add(() => shelf.trouble);
+  health.add(() => slowness);
+  health.add(() => launcher.trouble);
+  health.add(() => disk.watch?.trouble);
+  return { reserve, launcher, store, token, apiToken, shelf, loopback, functions, keys };
+}
+
+function launcherOptions(
+  config: NodeConfig,
+  { searchPath, lang }: Pick<StartOptions, 'searchPath' | 'lang'>,
+): ProcessExecutorOptions {
+  const { dataDir, diskLimit, sandbox, sandboxNetwork, allowNetwork } = config;
+  const directory = join(dataDir, 'work');
+  return {
+    directory,
+    openDirectory: config.workDir ?? openWorkDirectory(directory),
+    hidden: [dataDir],
+    searchPath,
+    ...(lang && { lang }),
+    isolation: {
+      runAs: chooseRunAs(config),
+      sandbox,
+      sandboxNetwork,
+      allowNetwork,
+      // Read for each program that is started: they may have changed since the last.
+      limits: {
+        get memoryBytes() {
+          return config.memoryLimit;
+        },
+        get cpus() {
+          return config.cpuLimit;
+        },
+        get processes() {
+          return config.processLimit;
+        },
+        get openFiles() {
+          return config.openFileLimit;
+        },
+        fileBytes: diskLimit,
+      },
+    },
+  };
+}

@@ -1,0 +1,44 @@
+/** Builds the services that keep this node's blobs, model and keys in step with the replicated state. */
+import { NeuralModel } from '../../predictor/model/neural-model.ts';
+import { MAX_WEIGHTS_BYTES } from '../../predictor/model/weights-file.ts';
+import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
+import { RunHistory } from '../history/run-history.ts';
+import { KeySync } from '../service/sync/key-sync.ts';
+import { ModelSync } from '../service/sync/model-sync.ts';
+import { BlobKeeper } from '../store/blob-keeper.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { StorageParts } from './storage.ts';
+
+export type SyncParts = Awaited<ReturnType<typeof openSync>>;
+
+export async function openSync(context: Context, parts: StorageParts & ClusterParts) {
+  const { config, stack, clock, log, health, onChange } = context;
+  const { shelf, keys } = parts;
+  const { common, tables, mesh, consensus, caughtUp } = parts;
+
+  const maxBytes = Math.max(config.maxUploadBytes, config.maxFileBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
+  const keeper = new BlobKeeper(
+    { maxBytes },
+    {
+      ...common,
+      self: mesh.id,
+      shelf,
+      configuration: () => consensus.status().configuration,
+      caughtUp,
+      logger: log('blobs'),
+    },
+  );
+  const history = new RunHistory({
+    tables,
+    shelf,
+    ensureBlob: (sha256) => keeper.ensure(sha256),
+  });
+  const host = stack.use(await NeuralModel.open());
+  const modelKeeper = new ModelSync({ tables, keeper, shelf, host, onChange, clock, logger: log('model') });
+
+  const keyKeeper = new KeySync({ ...common, keys, logger: log('master') });
+
+  health.add(() => keyKeeper.trouble);
+  return { host, history, keeper, modelKeeper, keyKeeper, maxBytes };
+}

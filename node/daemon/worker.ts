@@ -1,0 +1,131 @@
+/** Builds and starts the worker, with its cache partitions and profilers. */
+import { join } from 'node:path';
+import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
+import type { NodeConfig } from '../config/config.ts';
+import type { Logger } from '../lib/ports.ts';
+import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
+import { type ChosenPartitions, choosePartitions } from '../llc/choose-partitions.ts';
+import { discoverTopology } from '../llc/topology.ts';
+import { USUAL_INTERPRETERS } from '../master/runs/submission.ts';
+import { systemClock } from '../os/adapters.ts';
+import { Interpreters } from '../worker/interpreters.ts';
+import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
+import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';
+import { Worker } from '../worker/worker.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context, StartOptions } from './context.ts';
+import { apiTokenFile } from './data-directory.ts';
+import { StartError } from './preflight.ts';
+import { deliverGivenBack, deliverReport, deliverStarted } from './rpc-router.ts';
+import { GracefulShutdown } from './shutdown.ts';
+import type { StorageParts } from './storage.ts';
+import type { SyncParts } from './sync.ts';
+
+export type WorkerParts = Awaited<ReturnType<typeof openWorker>>;
+
+export async function openWorker(
+  context: Context,
+  parts: StorageParts & ClusterParts & SyncParts,
+  announce: () => void,
+) {
+  const { config, options, stack, clock, ports, log, health, onChange } = context;
+  const { reserve, launcher, shelf } = parts;
+  const { common, tables, mesh, traces } = parts;
+  const { keeper } = parts;
+
+  const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
+  const { partitions, topology } = llc;
+  const profilers = new ProfilerSet(
+    [
+      resctrlProfiler({ enforces: () => enforcementOf(llc) === 'enforced' }),
+      new CachegrindProfiler({
+        searchPath: options.searchPath,
+        toolFolder: join(config.dataDir, 'valgrind'),
+      }),
+      wallclockProfiler,
+    ],
+    { logger: log('profilers') },
+  );
+  const worker = stack.use(
+    new Worker(
+      { outputLimitBytes: config.outputLimitBytes },
+      {
+        ...ports,
+        ...traces,
+        logger: log('worker'),
+        topology,
+        launcher,
+        shortage: () => reserve.shortage,
+        instrument: (measure) => profilers.instrument(measure),
+        partitions,
+        taskFile: async ({ sha256 }) => ((await keeper.ensure(sha256)) ? shelf.path(sha256) : null),
+        onChange,
+        deliverStarted: (notice) => deliverStarted(notice, common),
+        deliverReport: (report) => deliverReport(report, common),
+      },
+    ),
+  );
+
+  tables.onApplied((command, { ok }) => {
+    if (ok && command.type === 'task-delete') launcher.forgetTask(command.taskId);
+  });
+
+  const enforcement = (): NodeEnforcement => enforcementOf(llc);
+  const interpreters = new Interpreters(
+    { names: USUAL_INTERPRETERS, searchPath: options.searchPath },
+    { clock },
+  );
+  const farewell = new GracefulShutdown(config, {
+    ...common,
+    worker,
+    announce,
+    deliverGivenBack: (attempt) => deliverGivenBack(attempt, common),
+    logger: log('worker'),
+  });
+  health.addFirst(() => farewell.trouble);
+  return { worker, topology, profilers, interpreters, enforcement, farewell };
+}
+
+export async function startWorker(context: Context, parts: StorageParts & WorkerParts): Promise<void> {
+  const { config, stack, log } = context;
+  const { reserve, launcher, functions } = parts;
+  const { worker, profilers, interpreters } = parts;
+
+  await worker.start();
+  await stack.use(functions).start(launcher.openRoot);
+  // Where programs work may be another disk than the node's own.
+  if (launcher.root !== null) reserve.include(launcher.root);
+  await reserve.start();
+  stack.defer(() => reserve.stop());
+  if (launcher.speaksAsDaemon) {
+    const message =
+      'programs run as the user of this node and reach its API, so on loopback this user is asked for a token, too';
+    log('rest').warn({ tokenFile: apiTokenFile(config) }, message);
+  }
+  // After the partitions: whether they hold decides what can be measured by them.
+  await profilers.start();
+  await interpreters.start();
+  stack.defer(() => interpreters.stop());
+}
+
+async function openPartitions(
+  { llc, llcGeometry, dataDir, poolBandwidth, runBandwidth }: NodeConfig,
+  { emulate, searchPath }: StartOptions,
+  node: { readonly nodeId: string; readonly onChange: () => void; readonly logger: Logger },
+): Promise<ChosenPartitions> {
+  const noteFile = join(dataDir, 'resctrl-root');
+  const emulatorFile = join(dataDir, 'resctrl-emulated');
+  const pool = { ...DEFAULT_POOL_LIMITS, bandwidthPercent: poolBandwidth };
+  const topology = await discoverTopology({ geometry: llcGeometry });
+  const chosen = await choosePartitions(
+    { mode: llc, noteFile, emulatorFile, pool, runBandwidth, searchPath },
+    { ...node, topology, clock: systemClock, ...(emulate && { emulate }) },
+  );
+  if (!chosen.ok) throw new StartError('RESCTRL', `--llc resctrl: ${chosen.error}`);
+  return chosen.value;
+}
+
+function enforcementOf({ kind, partitions }: ChosenPartitions): NodeEnforcement {
+  if (kind === 'emulated') return 'emulated';
+  return kind === 'resctrl' && partitions.view().state === 'holding' ? 'enforced' : 'unenforced';
+}
