@@ -486,6 +486,8 @@ export type Domain = {
   };
   /** The fewest ways that a run can be lent there. */
   min_ways: number;
+  /** The most partitions that its CLOSIDs allow at once. Absent without cache allocation. */
+  partitions?: number | undefined;
   occupancy_bytes: number | null;
   pool_bandwidth_percent: number | null;
   runs: Array<{
@@ -503,6 +505,8 @@ export type Domain = {
     occupancy_bytes: number | null;
     /** Whether it gains from cache; if not it takes its share of a pool. */
     sensitive: boolean;
+    /** True for a best-effort run that shares allocated ways and counts for none itself. */
+    overcommitted?: boolean | undefined;
   }>;
 };
 

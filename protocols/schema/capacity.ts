@@ -67,6 +67,11 @@ export const DomainCapacity = Type.Object({
     maximum: MAX_WAYS,
     description: 'The fewest ways that a run can be lent there.',
   }),
+  partitions: Type.Optional(
+    whole({
+      description: 'The most partitions that its CLOSIDs allow at once. Absent without cache allocation.',
+    }),
+  ),
   occupancyBytes: nullable(whole({ description: 'That its runs fill; null where nothing is counted.' })),
   poolBandwidthPercent: nullable(
     whole({
@@ -88,6 +93,11 @@ export const RunShare = Type.Object({
   sensitive: Type.Boolean({
     description: 'Whether it gains from cache; if not it takes its share of a pool.',
   }),
+  overcommitted: Type.Optional(
+    Type.Boolean({
+      description: 'True for a best-effort run that shares allocated ways and counts for none itself.',
+    }),
+  ),
 });
 /** What one run takes of its node. */
 export type RunShare = Value<typeof RunShare>;
