@@ -60,7 +60,11 @@ function dropForeign(folder) {
   for (const file of filesIn(join(level, 'prebuilds')))
     if (!file.includes(`/linux-${process.arch}/`) || file.includes('musl')) rmSync(file);
   const other = { x64: ['arm64', 'arm64'], arm64: ['x64', 'amd64'] }[process.arch];
-  for (const name of [`launcher-${other[0]}`, `onepass/onepass-${other[1]}-linux`])
+  for (const name of [
+    `launcher-${other[0]}`,
+    `sandbox/lambda-bridge-${other[0]}`,
+    `onepass/onepass-${other[1]}-linux`,
+  ])
     rmSync(join(folder, 'dist', name), { force: true });
 }
 
@@ -135,7 +139,12 @@ function setModes() {
   ]);
   for (const file of filesIn(root)) {
     const name = relative(root, file);
-    chmodSync(file, programs.has(name) || /\/dist\/(launcher-|onepass\/onepass-)/.test(name) ? 0o755 : 0o644);
+    chmodSync(
+      file,
+      programs.has(name) || /\/dist\/(launcher-|sandbox\/lambda-bridge-|onepass\/onepass-)/.test(name)
+        ? 0o755
+        : 0o644,
+    );
   }
   run('find', root, '-type', 'd', '-exec', 'chmod', '755', '{}', '+');
 }

@@ -5,9 +5,10 @@
  *
  *     node cli/bin/build-sandbox.mjs      rebuilds only dist/sandbox
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
+import { CROSS_COMPILERS, compileProgram } from '../../node/launcher/compile.ts';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -36,6 +37,32 @@ async function bundle(source, directory) {
   return outputFiles[0];
 }
 
+/** Compiles the Runtime API bridge for each architecture that has a compiler here. Returns the file names. */
+async function buildBridges(directory) {
+  const folder = join(root, 'node/runtimes/provided');
+  const inputs = readdirSync(folder).map((name) => join(folder, name));
+  const sources = inputs.filter((path) => path.endsWith('.c'));
+  const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const built = [];
+  for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
+    const output = join(directory, `lambda-bridge-${architecture}`);
+    try {
+      if (inputs.some((path) => changedAt(path) >= changedAt(output)))
+        await compileProgram(
+          architecture === process.arch ? 'cc' : compiler,
+          ['-pthread', ...sources],
+          output,
+        );
+      built.push(basename(output));
+    } catch (error) {
+      process.stderr.write(
+        `${architecture} nodes cannot run Lambda bootstraps with this build: ${error.message}\n`,
+      );
+    }
+  }
+  return built;
+}
+
 export async function buildSandbox(directory) {
   const files = [];
   for (const source of readdirSync(join(root, 'node'), { recursive: true })) {
@@ -51,6 +78,7 @@ export async function buildSandbox(directory) {
   if (names.size !== files.length)
     throw new Error('two sandbox programs have the same file name: rename one');
   mkdirSync(directory, { recursive: true });
+  for (const name of await buildBridges(directory)) names.add(name);
   for (const { path, contents } of files) {
     const draft = `${path}.${process.pid}.tmp`;
     writeFileSync(draft, contents);

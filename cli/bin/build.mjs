@@ -20,7 +20,7 @@ import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { compileLauncher, HEADERS, SOURCES } from '../../node/launcher/compile.ts';
+import { CROSS_COMPILERS, compileLauncher, HEADERS, SOURCES } from '../../node/launcher/compile.ts';
 import { VERSION } from '../../node/lib/version.ts';
 import { linkOnePass } from '../../predictor/onepass/tool.ts';
 import { manualPages } from '../manual.ts';
@@ -160,13 +160,12 @@ const onepass = {
   path: join(dist, 'onepass/onepass.c'),
   contents: readFileSync(join(root, 'predictor/onepass/onepass.c')),
 };
-const COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };
 
 // Each file appears whole, and old chunks go last: a daemon that starts meanwhile sees one build or the other.
 for (const folder of ['client', 'data', 'launcher', 'man', 'onepass', 'tensorflow', 'ui'])
   mkdirSync(join(dist, folder), { recursive: true });
 const launchers = [];
-for (const [architecture, compiler] of Object.entries(COMPILERS)) {
+for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
   const name = `launcher-${architecture}`;
   try {
     await compileLauncher(architecture === process.arch ? 'cc' : compiler, launcher, join(dist, name));
@@ -178,7 +177,7 @@ for (const [architecture, compiler] of Object.entries(COMPILERS)) {
 }
 const found = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'valgrind'));
 const cache = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
-for (const [architecture, compiler] of Object.entries(COMPILERS)) {
+for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
   const isOurs = architecture === process.arch;
   // One for other machines can't be installed beside ours: `get-valgrind.sh` brings it there.
   const valgrind = isOurs

@@ -10,6 +10,7 @@ export const SOURCES = ['launcher.c', 'keeper.c', 'folder.c', 'view.c', 'stage.c
 export const HEADERS = ['launcher.h'];
 /** A machine without it links to the C library of its own. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];
+export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };
 const LIMIT_MS = 60_000;
 
 /**
@@ -17,9 +18,12 @@ const LIMIT_MS = 60_000;
  * @param compiler such as `cc`
  * @throws when it can't be had or refuses
  */
-export async function compileLauncher(compiler: string, sources: string, output: string): Promise<void> {
+export async function compileProgram(
+  compiler: string,
+  files: readonly string[],
+  output: string,
+): Promise<void> {
   const draft = `${output}.${process.pid}.tmp`;
-  const files = SOURCES.map((name) => join(sources, name));
   const options = { timeout: LIMIT_MS };
   try {
     await run(compiler, [...FLAGS, '-static', '-o', draft, ...files], options).catch(() =>
@@ -30,3 +34,10 @@ export async function compileLauncher(compiler: string, sources: string, output:
     await rm(draft, { force: true });
   }
 }
+
+export const compileLauncher = (compiler: string, sources: string, output: string): Promise<void> =>
+  compileProgram(
+    compiler,
+    SOURCES.map((name) => join(sources, name)),
+    output,
+  );

@@ -11,8 +11,15 @@ export function memberSource(object: string, key: string): string | null {
 }
 
 /** Where that value starts and ends. */
-export function memberSpan(object: string, key: string): [number, number] | null {
-  let found: [number, number] | null = null;
+export const memberSpan = (object: string, key: string): [number, number] | null =>
+  memberSpans(object, [key]).get(key) ?? null;
+
+/** The values of several members, found in one pass. */
+export const memberSources = (object: string, keys: readonly string[]): Map<string, string> =>
+  new Map([...memberSpans(object, keys)].map(([key, span]) => [key, object.slice(...span)]));
+
+function memberSpans(object: string, keys: readonly string[]): Map<string, [number, number]> {
+  const found = new Map<string, [number, number]>();
   let at = skipTo(object, 0, '{') + 1;
   for (;;) {
     const name = skipSpace(object, at);
@@ -20,7 +27,8 @@ export function memberSpan(object: string, key: string): [number, number] | null
     const nameEnd = endOfString(object, name);
     const value = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
     const end = endOfValue(object, value);
-    if (isName(object.slice(name, nameEnd), key)) found = [value, end];
+    const key = nameOf(object.slice(name, nameEnd));
+    if (keys.includes(key)) found.set(key, [value, end]);
     at = skipSpace(object, end) + 1;
   }
 }
@@ -37,8 +45,8 @@ export function elementSources(array: string): readonly string[] {
 }
 
 /** It may be written with escapes. */
-const isName = (written: string, key: string): boolean =>
-  written.includes('\\') ? JSON.parse(written) === key : written.slice(1, -1) === key;
+const nameOf = (written: string): string =>
+  written.includes('\\') ? JSON.parse(written) : written.slice(1, -1);
 
 function skipSpace(text: string, from: number): number {
   let at = from;

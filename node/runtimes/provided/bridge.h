@@ -1,0 +1,57 @@
+/*
+ * The bridge between a Lambda `bootstrap` and the worker. It serves the Runtime API on loopback and speaks the frame
+ * protocol of ../protocol.ts. It runs inside the sandbox as the function's user, so the worker does not trust it.
+ * https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html
+ */
+#define _GNU_SOURCE
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* `bytes` is followed by a zero byte. */
+struct text {
+  char *bytes;
+  size_t length;
+};
+
+struct call {
+  char id[256], deadline[32], traceparent[128];
+  struct text event;
+  struct call *next;
+};
+
+struct request {
+  char method[8], path[512], error_type[256];
+  struct text body;
+  bool is_too_large, wants_close;
+  /* A response that broke off with an error trailer. */
+  bool has_failed;
+};
+
+/* main.c */
+extern size_t max_value_bytes;
+_Noreturn void die(const char *action);
+void start_thread(void *(*run)(void *), void *argument);
+
+/* calls.c */
+void open_channel(const char *response_path);
+_Noreturn void supervise(char *bootstrap);
+/* Waits for the next call. False: the client disconnected meanwhile. The caller frees the event. */
+bool take_call(int client, struct call *taken);
+/* These two free `body`. False: no call with this id is in progress, or initialization is over. */
+bool finish_call(const char *id, bool has_failed, struct text body);
+bool fail_initialization(struct text body);
+
+/* http.c */
+bool read_request(FILE *in, FILE *out, struct request *request);
+void respond(FILE *out, const char *status, const char *headers, struct text body);
+
+/* json.c. The results are allocated. */
+struct text encode_value(struct text response);
+struct text encode_error(const char *type, const char *document);
+
+/* peer.c */
+bool is_descendant_socket(const struct sockaddr_in *client, const struct sockaddr_in *server);

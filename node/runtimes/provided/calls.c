@@ -1,0 +1,187 @@
+/*
+ * The calls in progress and the bootstrap process. A runtime may exit after it reports an error, as Go's does after a
+ * panic. The worker may have sent the next call by then, so the bridge starts the bootstrap again for that call.
+ */
+#include "bridge.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#define RESIDENT_CALLS_FD 5
+#define RESIDENT_FRAMES_FD 6
+#define SHUTDOWN_SECONDS 2
+
+static FILE *calls, *frames;
+static bool is_resident;
+static char *program;
+static volatile sig_atomic_t is_terminated;
+
+/* The lock guards everything below, and writes to `frames`. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
+static struct call *pending, *running;
+static volatile enum { ABSENT, STARTING, READY, SERVED, STOPPING } state;
+static bool has_sent_ready, last_call_failed;
+static pid_t child;
+
+static void wait_for_change(void) { pthread_cond_wait(&changed, &lock); }
+
+static void unlock(void) {
+  pthread_cond_broadcast(&changed);
+  pthread_mutex_unlock(&lock);
+}
+
+static void send_frame(const char *id, const char *kind, struct text body) {
+  fprintf(frames, "%s %s %zu\n", id, kind, body.length);
+  if (body.length > 0) fwrite(body.bytes, 1, body.length, frames);
+  if (fflush(frames) != 0) die("send a response");
+}
+
+void open_channel(const char *response_path) {
+  is_resident = strcmp(response_path, "resident") == 0;
+  calls = fdopen(is_resident ? RESIDENT_CALLS_FD : dup(STDIN_FILENO), "r");
+  frames = is_resident ? fdopen(RESIDENT_FRAMES_FD, "w") : fopen(response_path, "a");
+  if (calls == NULL || frames == NULL || freopen("/dev/null", "r", stdin) == NULL) die("open its channel");
+  fcntl(fileno(calls), F_SETFD, FD_CLOEXEC);
+  fcntl(fileno(frames), F_SETFD, FD_CLOEXEC);
+}
+
+static void report_initialization(struct text error) {
+  state = STOPPING;
+  last_call_failed = true;
+  if (is_resident && !has_sent_ready) return send_frame("-", "exception", error);
+  // Otherwise the bootstrap was started for a call, which gets the error.
+  if (is_resident) send_frame("-", "retire", (struct text){0});
+  send_frame(pending->id, "exception", error);
+  free(pending->event.bytes);
+  free(pending);
+  pending = NULL;
+}
+
+static void start_bootstrap(void) {
+  state = STARTING;
+  int error = posix_spawn(&child, program, NULL, NULL, (char *[]){program, NULL}, environ);
+  if (error == 0) return;
+  char message[512];
+  snprintf(message, sizeof message,
+           "bootstrap cannot be executed (%s); build it for this node's architecture, or check its #! line", strerror(error));
+  report_initialization(encode_error("Runtime.InvalidEntrypoint", message));
+  _exit(1);
+}
+
+bool fail_initialization(struct text body) {
+  pthread_mutex_lock(&lock);
+  bool is_starting = state == STARTING;
+  if (is_starting) report_initialization(body);
+  unlock();
+  free(body.bytes);
+  return is_starting;
+}
+
+bool take_call(int client, struct call *taken) {
+  pthread_mutex_lock(&lock);
+  if (state == STARTING) {
+    state = READY;
+    if (is_resident && !has_sent_ready) send_frame("-", "ready", (struct text){0});
+    has_sent_ready = true;
+  }
+  while (pending == NULL || (state != READY && state != SERVED)) wait_for_change();
+  bool is_connected = poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 0) <= 0;
+  if (is_connected) {
+    *taken = *pending;
+    pending->next = running;
+    running = pending;
+    pending = NULL;
+  }
+  unlock();
+  return is_connected;
+}
+
+bool finish_call(const char *id, bool has_failed, struct text body) {
+  pthread_mutex_lock(&lock);
+  struct call **link = &running;
+  while (*link != NULL && strcmp((*link)->id, id) != 0) link = &(*link)->next;
+  struct call *call = *link;
+  bool is_known = call != NULL;
+  if (is_known) {
+    *link = call->next;
+    state = SERVED;
+    last_call_failed = has_failed;
+    send_frame(id, has_failed ? "exception" : "value", body);
+  }
+  unlock();
+  free(call);
+  free(body.bytes);
+  return is_known;
+}
+
+/* Null at the end of input. */
+static struct call *read_call(void) {
+  static char *line;
+  static size_t capacity;
+  if (getline(&line, &capacity, calls) < 0) return NULL;
+  struct call *call = calloc(1, sizeof *call);
+  if (call == NULL ||
+      sscanf(line, "%255s %31s %127s %zu", call->id, call->deadline, call->traceparent, &call->event.length) != 4 ||
+      (call->event.bytes = calloc(1, call->event.length + 1)) == NULL ||
+      fread(call->event.bytes, 1, call->event.length, calls) != call->event.length)
+    die("read a call");
+  return call;
+}
+
+static void *read_calls(void *unused) {
+  for (struct call *call; (call = read_call()) != NULL; unlock()) {
+    pthread_mutex_lock(&lock);
+    while (pending != NULL) wait_for_change();
+    pending = call;
+    if (state == ABSENT) start_bootstrap();
+  }
+  pthread_mutex_lock(&lock);
+  while (pending != NULL || running != NULL) wait_for_change();
+  if (state == ABSENT) _exit(last_call_failed);
+  state = STOPPING;
+  kill(child, SIGTERM);
+  unlock();
+  sleep(SHUTDOWN_SECONDS);
+  _exit(last_call_failed);
+  return unused;
+}
+
+/* The bootstrap gets SIGTERM too, and the bridge outlives it so that it can use its grace period. */
+static void on_signal(int number) {
+  if (number != SIGTERM) return;
+  is_terminated = true;
+  if (state == ABSENT) _exit(128 + number);
+}
+
+void supervise(char *bootstrap) {
+  program = bootstrap;
+  // Unlike SIG_IGN, a handler is not inherited.
+  signal(SIGPIPE, on_signal);
+  signal(SIGTERM, on_signal);
+  // Orphans stay descendants, which peer.c relies on.
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  pthread_mutex_lock(&lock);
+  if (is_resident) start_bootstrap();
+  start_thread(read_calls, NULL);
+  for (;;) {
+    while (state == ABSENT) wait_for_change();
+    unlock();
+    int status;
+    pid_t ended = wait(&status);
+    if (ended < 0 && errno != EINTR) die("wait for bootstrap");
+    pthread_mutex_lock(&lock);
+    if (ended != child) continue;
+    if (state == STOPPING) _exit(last_call_failed);
+    if (state != SERVED || running != NULL || is_terminated)
+      _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+    state = ABSENT;
+    if (pending != NULL) start_bootstrap();
+  }
+}

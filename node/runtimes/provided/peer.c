@@ -1,0 +1,75 @@
+/*
+ * On the host's network, any local process can connect to the bridge, and could take events or forge responses. The
+ * Runtime API has no credentials, and functions may share a user, so a client must be a descendant of the bridge.
+ */
+#include "bridge.h"
+
+#include <dirent.h>
+
+/* The kernel's socket list can skip entries while other sockets close. */
+#define LOOKUPS 3
+
+/* The inode of the client's end, or 0. `prefix` precedes IPv4 addresses in this list (proc_net(5)). */
+static unsigned long find_inode(const char *list, const char *prefix, const struct sockaddr_in *client,
+                                const struct sockaddr_in *server) {
+  char ends[128], line[512];
+  int length = snprintf(ends, sizeof ends, ": %s%08X:%04X %s%08X:%04X ", prefix, client->sin_addr.s_addr,
+                        ntohs(client->sin_port), prefix, server->sin_addr.s_addr, ntohs(server->sin_port));
+  FILE *file = fopen(list, "re");
+  if (file == NULL) return 0;
+  unsigned long inode = 0;
+  while (inode == 0 && fgets(line, sizeof line, file) != NULL) {
+    const char *found = strstr(line, ends);
+    if (found != NULL) sscanf(found + length, "%*s %*s %*s %*s %*s %*s %lu", &inode);
+  }
+  fclose(file);
+  return inode;
+}
+
+static pid_t parent_of(pid_t pid) {
+  char path[32], text[256] = "";
+  snprintf(path, sizeof path, "/proc/%d/stat", pid);
+  FILE *file = fopen(path, "re");
+  if (file == NULL) return 0;
+  // The process chooses its name, which may contain parentheses.
+  const char *name_end = memrchr(text, ')', fread(text, 1, sizeof text - 1, file));
+  fclose(file);
+  pid_t parent = 0;
+  if (name_end != NULL) sscanf(name_end, ") %*c %d", &parent);
+  return parent;
+}
+
+static bool is_descendant(pid_t pid) {
+  while (pid > 0 && pid != getpid()) pid = parent_of(pid);
+  return pid > 0;
+}
+
+static bool has_socket(pid_t pid, unsigned long inode) {
+  char path[32], wanted[32], target[32];
+  snprintf(path, sizeof path, "/proc/%d/fd", pid);
+  int length = snprintf(wanted, sizeof wanted, "socket:[%lu]", inode);
+  DIR *descriptors = opendir(path);
+  if (descriptors == NULL) return false;
+  bool is_found = false;
+  for (struct dirent *entry; !is_found && (entry = readdir(descriptors)) != NULL;)
+    is_found = readlinkat(dirfd(descriptors), entry->d_name, target, sizeof target) == length &&
+               memcmp(target, wanted, length) == 0;
+  closedir(descriptors);
+  return is_found;
+}
+
+bool is_descendant_socket(const struct sockaddr_in *client, const struct sockaddr_in *server) {
+  unsigned long inode = 0;
+  for (int lookup = 0; inode == 0 && lookup < LOOKUPS; lookup++)
+    inode = find_inode("/proc/self/net/tcp", "", client, server)
+                ?: find_inode("/proc/self/net/tcp6", "0000000000000000FFFF0000", client, server);
+  DIR *processes = inode == 0 ? NULL : opendir("/proc");
+  if (processes == NULL) return false;
+  bool is_found = false;
+  for (struct dirent *entry; !is_found && (entry = readdir(processes)) != NULL;) {
+    pid_t pid = atoi(entry->d_name);
+    is_found = is_descendant(pid) && has_socket(pid, inode);
+  }
+  closedir(processes);
+  return is_found;
+}
