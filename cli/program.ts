@@ -45,6 +45,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Register>>> = {
   inspect: async () => (await import('./commands/inspect.ts')).registerInspect,
   config: async () => (await import('./commands/config.ts')).registerConfig,
   doctor: async () => (await import('./commands/doctor.ts')).registerDoctor,
+  selftest: async () => (await import('./commands/selftest.ts')).registerSelftest,
   'support-bundle': async () => (await import('./commands/support-bundle.ts')).registerSupportBundle,
   backup: async () => (await import('./commands/backup.ts')).registerBackup,
   restore: async () => (await import('./commands/restore.ts')).registerRestore,

@@ -34,6 +34,8 @@ export interface PartitionRequest {
   readonly slowdowns?: Slowdowns | undefined;
   /** @default its ways are its own for good */
   readonly yields?: Yields | undefined;
+  /** Refuse the request instead of putting it in the pool when no CLOSID or RMID is free. @default false */
+  readonly exclusive?: boolean | undefined;
 }
 
 /** Why a run can't be taken; the master queues it again. That ways can't be enforced is no refusal. */

@@ -1,0 +1,43 @@
+/** The statistics of the cache self-test. Pure. */
+import { median } from '../../protocols/schema/statistics.ts';
+import type { Interval, LatencyPoint, Verdict } from './types.ts';
+
+/** The fewest samples whose range covers the median with 95 % confidence. */
+export const MIN_ROUNDS = 6;
+/** Memory must be this much slower than the last-level cache for the step between them to count. */
+const MIN_STEP = 1.5;
+
+/** Returns the median of at least `MIN_ROUNDS` values with its distribution-free 95 % interval (sign test). */
+export function medianInterval(values: readonly number[]): Interval {
+  const sorted = values.toSorted((a, b) => a - b);
+  const count = sorted.length;
+  let dropped = -1;
+  for (let term = 0.5 ** count, tail = term; tail <= 0.025; tail += term) {
+    dropped += 1;
+    term *= (count - dropped) / (dropped + 1);
+  }
+  return { median: median(sorted), low: sorted[dropped] ?? 0, high: sorted[count - 1 - dropped] ?? Infinity };
+}
+
+/** Interpolates linearly; constant beyond both ends. */
+export function latencyAt(curve: readonly LatencyPoint[], bytes: number): number {
+  const above = curve.find((point) => point.bytes >= bytes);
+  const below = curve.findLast((point) => point.bytes < bytes);
+  if (above === undefined || below === undefined) return (above ?? below)?.nanoseconds ?? Number.NaN;
+  const share = (bytes - below.bytes) / (above.bytes - below.bytes);
+  return below.nanoseconds + share * (above.nanoseconds - below.nanoseconds);
+}
+
+/** Returns the largest working set whose latency is closer to that of the last-level cache than to that of memory. */
+export function usableCache(curve: readonly LatencyPoint[], l2Bytes: number): number | null {
+  const cache = latencyAt(curve, 2 * l2Bytes);
+  const memory = latencyAt(curve, Infinity);
+  if (memory < MIN_STEP * cache) return null;
+  return curve.findLast(({ nanoseconds }) => nanoseconds <= (cache + memory) / 2)?.bytes ?? null;
+}
+
+export function isWithin(measured: Interval | null, limit: number): Verdict {
+  if (measured === null) return 'not-measured';
+  if (measured.high <= limit) return 'yes';
+  return measured.low > limit ? 'no' : 'inconclusive';
+}
