@@ -67,7 +67,9 @@ export async function openWorker(
   );
 
   tables.onApplied((command, { ok }) => {
-    if (ok && command.type === 'task-delete') launcher.forgetTask(command.taskId);
+    if (!ok || command.type !== 'task-delete') return;
+    launcher.forgetTask(command.taskId);
+    worker.forgetTask(command.taskId);
   });
 
   const enforcement = (): NodeEnforcement => enforcementOf(llc);

@@ -54,6 +54,11 @@ export interface ProgramOrder {
    * A file that is made for what measures it: its descriptor 4. Only who started it can open that by its name. Null: none.
    */
   readonly countsFile: string | null;
+  /**
+   * Makes it resident. Receives the paths of its pipes for calls, responses, standard output and standard error, which
+   * are valid only during the callback. It must not throw.
+   */
+  readonly onPipes?: (paths: readonly string[]) => void;
 }
 
 /** What the launcher was at when it failed. */
@@ -87,6 +92,13 @@ export type Answer =
   | { readonly kind: 'unstaged'; readonly errno: number }
   /** It stands ready, in all that was asked for; its next instruction is its exec. */
   | { readonly kind: 'ready'; readonly id: number; readonly pid: number }
+  /** Descriptors of the launcher, whose process id is `pid`. */
+  | {
+      readonly kind: 'pipes';
+      readonly id: number;
+      readonly pid: number;
+      readonly descriptors: readonly number[];
+    }
   | { readonly kind: 'begun'; readonly id: number }
   /** It has made itself ready, and has stopped. */
   | { readonly kind: 'warm'; readonly id: number }
@@ -95,7 +107,7 @@ export type Answer =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
 
 /** Both ends must have the same. */
-export const VERSION = 7;
+export const VERSION = 8;
 
 const STEPS = {
   f: 'fork',
@@ -164,6 +176,7 @@ export function startFrames(id: number, order: ProgramOrder): Buffer {
     ...(groupFile === null ? [] : [item('g', groupFile)]),
     ...(filter === null ? [] : [item('f', filter)]),
     ...(order.isHeld ? [item('h', '')] : []),
+    ...(order.onPipes === undefined ? [] : [item('R', '')]),
     ...(order.isWarm ? [item('w', '')] : []),
   ];
   const input = order.input === null ? [] : [frame(id, 'i', Buffer.from(order.input))];
@@ -180,6 +193,8 @@ export const askFrames = (id: number, request: string, input: string | null): Bu
     goFrame(id),
   ]);
 export const terminateFrame = (id: number): Buffer => frame(id, 't');
+export const closeFrame = (descriptors: readonly number[]): Buffer =>
+  frame(0, 'c', new Uint8Array(Int32Array.from(descriptors).buffer));
 export const killFrame = (id: number): Buffer => frame(id, 'k');
 
 /** Cuts what comes into answers, wherever it was broken. */
@@ -212,6 +227,13 @@ function decode(bytes: Buffer): Answer {
       return { kind: 'unstaged', errno: body.readInt32LE(0) };
     case 'h':
       return { kind: 'ready', id, pid: body.readInt32LE(0) };
+    case 'p':
+      return {
+        kind: 'pipes',
+        id,
+        pid: body.readInt32LE(0),
+        descriptors: [4, 8, 12, 16].map((at) => body.readInt32LE(at)),
+      };
     case 's':
       return { kind: 'begun', id };
     case 'w':

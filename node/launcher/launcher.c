@@ -32,7 +32,7 @@
 #include <unistd.h>
 
 /* Both ends must have the same. */
-#define VERSION 7
+#define VERSION 8
 #define MAX_FRAME (4 << 20)
 #define MAX_WORDS 65536
 /* At those that are about to end. */
@@ -285,6 +285,7 @@ static int read_order(struct order *order, char *frame, char *end) {
       .limits = item_of('l', frame, end),
       .is_held = item_of('h', frame, end),
       .is_warm = item_of('w', frame, end),
+      .is_resident = item_of('R', frame, end),
   };
   char *shared = item_of('b', frame, end);
   if (shared != NULL) order->shared = atoi(shared);
@@ -316,14 +317,19 @@ int give(int fd, const char *user) {
   return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
 }
 
-/* In the keeper: descriptors 0 to 2 of the program, the channel, the request or the counts, and no other. */
-static _Noreturn void begin_keeper(struct order *order, const int *descriptors, int flags, uid_t uid, gid_t gid) {
-  int last = descriptors[REQUEST] < 0 ? CHANNEL : REQUEST;
-  for (int fd = 0; fd <= last; fd++) dup2(descriptors[fd], fd);
+/* In the keeper: descriptors 0 to 2 of the program, the channel, the request or the counts, the resident pipes, and no other. */
+static _Noreturn void begin_keeper(struct order *order, int *descriptors, int flags, uid_t uid, gid_t gid) {
+  int last = descriptors[RESPONSES] >= 0 ? RESPONSES : descriptors[REQUEST] >= 0 ? REQUEST : CHANNEL;
   /* By way of numbers that none of them has. */
   int *const namespaces[] = {&order->stage, &order->network};
   for (int i = 0; i < 2; i++)
     if (*namespaces[i] >= 0) *namespaces[i] = fcntl(*namespaces[i], F_DUPFD, OUT_OF_THE_WAY);
+  for (int fd = 0; fd <= last; fd++)
+    if (descriptors[fd] >= 0 && descriptors[fd] <= last) descriptors[fd] = fcntl(descriptors[fd], F_DUPFD, OUT_OF_THE_WAY);
+  for (int fd = 0; fd <= last; fd++) {
+    if (descriptors[fd] >= 0) dup2(descriptors[fd], fd);
+    else close(fd);
+  }
   for (int i = 0; i < 2; i++)
     if (*namespaces[i] >= 0) *namespaces[i] = dup2(*namespaces[i], ++last);
   syscall(SYS_close_range, last + 1, ~0U, 0);
@@ -351,12 +357,14 @@ static void fill(int fd, const char *from, const char *end) {
 static void start(uint32_t id, char *frame, char *end) {
   static struct order order;
   int channel[2] = {-1, -1}, pipes[2][2] = {{-1, -1}, {-1, -1}}, yes = 1, nothing = -1, request = -1, is_alone = 0;
+  int calls[2] = {-1, -1}, responses[2] = {-1, -1};
   struct run *run = calloc(1, sizeof *run);
   pid_t keeper = -1;
   order.network = -1;
   errno = EINVAL;
   int is_ready = run != NULL && read_order(&order, frame, end);
   if (is_ready && order.is_warm != NULL) is_ready = (input = make_file()) >= 0 && (request = make_file()) >= 0;
+  if (is_ready && order.is_resident != NULL) is_ready = pipe2(calls, O_CLOEXEC) == 0 && pipe2(responses, O_CLOEXEC) == 0;
   if (is_ready && order.counts != NULL)
     is_ready = (request = open(order.counts, O_WRONLY | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) >= 0;
   is_ready = is_ready && (input >= 0 || (nothing = open("/dev/null", O_RDWR | O_CLOEXEC)) >= 0) &&
@@ -379,14 +387,14 @@ static void start(uint32_t id, char *frame, char *end) {
     uid_t uid = geteuid();
     gid_t gid = getegid();
     keeper = (pid_t)syscall(SYS_clone, flags | SIGCHLD, NULL, NULL, NULL, NULL);
-    if (keeper == 0) begin_keeper(&order, (int[]){input >= 0 ? input : nothing, pipes[0][1], pipes[1][1], channel[1], request}, flags, uid, gid);
+    if (keeper == 0) begin_keeper(&order, (int[]){input >= 0 ? input : nothing, pipes[0][1], pipes[1][1], channel[1], request, calls[0], responses[1]}, flags, uid, gid);
   }
   int failure = errno;
   int is_warm = keeper > 0 && order.is_warm != NULL, own_input = input;
-  close_all((int[]){is_warm ? -1 : input, is_warm ? -1 : request, nothing, channel[1], pipes[0][1], pipes[1][1]}, 6);
+  close_all((int[]){is_warm ? -1 : input, is_warm ? -1 : request, nothing, channel[1], pipes[0][1], pipes[1][1], calls[0], responses[1]}, 8);
   input = -1;
   if (keeper < 0) {
-    close_all((int[]){channel[0], pipes[0][0], pipes[1][0], order.network}, 4);
+    close_all((int[]){channel[0], pipes[0][0], pipes[1][0], order.network, calls[1], responses[0]}, 6);
     free(run);
     return refuse_start(id, FORK, failure);
   }
@@ -409,6 +417,13 @@ static void start(uint32_t id, char *frame, char *end) {
   };
   runs = run;
   watch(&run->notes);
+  if (order.is_resident != NULL) {
+    /* Node cannot receive descriptors, so it opens these through /proc. They stay open until its frame `c`, even if the
+       program ends first: their numbers must not pass to another program. */
+    int32_t ends[] = {getpid(), calls[1], responses[0], pipes[0][0], pipes[1][0]};
+    run->output[0].fd = run->output[1].fd = -1;
+    return answer(id, 'p', ends, sizeof ends);
+  }
   watch(&run->output[0]);
   watch(&run->output[1]);
 }
@@ -449,6 +464,12 @@ static void read_request(void) {
     fill(input = make_file(), body, end);
     break;
   case 's': start(id, body, end); break;
+  case 'c':
+    for (int32_t fd; body + sizeof fd <= end; body += sizeof fd) {
+      memcpy(&fd, body, sizeof fd);
+      close(fd);
+    }
+    break;
   default:
     for (struct run *run = runs; run != NULL; run = run->next) {
       if (run->id != id) continue;

@@ -18,6 +18,9 @@
 #define ORDER_TO_TERMINATE SIGPWR
 /* Where a warm program finds what it is asked, once it goes on. */
 #define REQUEST 4
+/* A resident program reads calls from the first, and writes responses to the second. */
+#define CALLS 5
+#define RESPONSES 6
 /* Processes that no signal ends, because they wait in the kernel, are given up after so long. */
 #define GIVE_UP_SECONDS 5
 
@@ -62,6 +65,7 @@ struct order {
   char *limits;  /* nofile=1024,... */
   char *is_held; /* until the daemon says go */
   char *is_warm; /* stops itself when it has made all ready, and then waits for a request */
+  char *is_resident; /* has CALLS and RESPONSES, and the daemon reads its output directly */
   struct sock_fprog filter;
 };
 

@@ -10,6 +10,7 @@ import {
   type Answer,
   AnswerReader,
   askFrames,
+  closeFrame,
   type Ending,
   goFrame,
   killFrame,
@@ -37,8 +38,10 @@ export class NativeProgram {
   readonly #ended = Promise.withResolvers<Ending | null>();
   readonly #id: number;
   readonly #say: (frame: Buffer) => void;
+  readonly #onPipes: ProgramOrder['onPipes'];
 
-  constructor(id: number, say: (frame: Buffer) => void) {
+  constructor(id: number, say: (frame: Buffer) => void, onPipes?: ProgramOrder['onPipes']) {
+    this.#onPipes = onPipes;
     this.#id = id;
     this.#say = say;
   }
@@ -89,7 +92,10 @@ export class NativeProgram {
     else if (answer.kind === 'warm') this.#warmed.resolve(true);
     else if (answer.kind === 'refused') this.#refuse(answer.refusal);
     else if (answer.kind === 'ended') this.#end(answer.ending);
-    else this[answer.kind].append(answer.bytes);
+    else if (answer.kind === 'pipes') {
+      this.#onPipes?.(answer.descriptors.map((fd) => `/proc/${answer.pid}/fd/${fd}`));
+      this.#say(closeFrame(answer.descriptors));
+    } else this[answer.kind].append(answer.bytes);
   }
 
   /** The launcher has ended. */
@@ -148,9 +154,13 @@ export class NativeLauncher implements AsyncDisposable {
     const channel = helper.value;
     this.#last = (this.#last + 1) % 2 ** 32;
     const id = this.#last;
-    const program = new NativeProgram(id, (frame) => {
-      if (channel.writable) channel.write(frame);
-    });
+    const program = new NativeProgram(
+      id,
+      (frame) => {
+        if (channel.writable) channel.write(frame);
+      },
+      order.onPipes,
+    );
     this.#programs.set(id, program);
     channel.write(startFrames(id, order));
     return succeed(program);

@@ -10,8 +10,8 @@ import { type HandlerException, MAX_VALUE_BYTES } from '../../protocols/schema/f
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { isJson } from './json-syntax.ts';
 
-const MAX_HEADER_BYTES = 512;
-const MAX_EXCEPTION_BYTES = 256 * 1024;
+export const MAX_HEADER_BYTES = 512;
+export const MAX_EXCEPTION_BYTES = 256 * 1024;
 export const MAX_RESPONSE_BYTES = MAX_HEADER_BYTES + MAX_VALUE_BYTES;
 
 export interface Call {
@@ -25,7 +25,7 @@ export interface Call {
 
 export type HandlerResponse = { readonly value: Uint8Array } | { readonly exception: HandlerException };
 
-const headerField = (text: string): string => text.replace(/[^!-~]/g, '_') || '-';
+export const headerField = (text: string): string => text.replace(/[^!-~]/g, '_') || '-';
 
 export function encodeCall({ id, deadlineMs, event, traceparent }: Call): string {
   const body = event?.trim() || '{}';
@@ -44,7 +44,7 @@ function shorten(text: string, limit: number): string {
   return (text.length <= limit ? text : `${text.slice(0, half)}…${text.slice(-half)}`).toWellFormed();
 }
 
-const invalid = (problem: string) =>
+export const invalid = (problem: string) =>
   fail(
     `the handler's response ${problem}: the function must not write to or close descriptors that it did not open`,
   );
@@ -75,6 +75,10 @@ export function decodeResponse(bytes: Uint8Array, id: string): Outcome<HandlerRe
   if (body.length < length)
     return fail(`the handler's response ends after ${body.length} of ${length} bytes: see its logs`);
   if (body.length > length) return invalid('is followed by other data');
+  return decodeBody(kind === 'value' ? kind : 'exception', body);
+}
+
+export function decodeBody(kind: 'value' | 'exception', body: Buffer): Outcome<HandlerResponse, string> {
   if (!isJson(body)) return invalid('is not valid JSON');
   return kind === 'value' ? succeed({ value: body }) : decodeException(body);
 }

@@ -14,7 +14,9 @@ import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
 import type { CoRunnerTracker } from './co-runners.ts';
-import type { Executor, LaunchedProcess, ProcessEnd } from './exec/executor.ts';
+import type { Executor, LaunchedProcess, LaunchOrder, ProcessEnd } from './exec/executor.ts';
+import { BorrowedRun, mayBorrow } from './instances/borrowed-run.ts';
+import type { ProcessPool } from './instances/process-pool.ts';
 import type { Instrument } from './profilers/types.ts';
 
 /** Why a worker won't take a dispatch. The master queues the run again, except after `STALE`. */
@@ -25,6 +27,7 @@ export interface DispatchRefusal {
 
 export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly launcher: Executor;
+  readonly pool: ProcessPool;
   /** Failure: a sentence that says why not here. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly allocation: Allocation;
@@ -55,6 +58,7 @@ export class Attempt {
   readonly #gone = Promise.withResolvers<void>();
   #cause: StopCause | null = null;
   #process: LaunchedProcess | null = null;
+  #borrowed: BorrowedRun | null = null;
   #end: ProcessEnd | null = null;
   #neighbours = 0;
   #cancelGrace: Cancel | null = null;
@@ -100,7 +104,18 @@ export class Attempt {
     return this.#end?.isGone === true;
   }
 
+  /** Reserves a resident process, or else a user for a process of its own. It needs the ways first. Null on success. */
+  reserveProcess(): Promise<DispatchRefusal | null> {
+    const { launcher, pool, clock } = this.#deps;
+    if (launcher.launchResident === undefined || !mayBorrow(this.dispatch))
+      return this.allocation.acquireUser();
+    const placement = { cpus: this.domain.cpus, enter: this.allocation.enter };
+    this.#borrowed = new BorrowedRun(this.dispatch, placement, pool, clock);
+    return this.#borrowed.acquireUser();
+  }
+
   markGone(): void {
+    this.#borrowed?.release();
     this.#gone.resolve();
   }
 
@@ -109,11 +124,9 @@ export class Attempt {
    * knows how it ended, of which nothing is told; the master finds it gone and queues it again.
    */
   async carryOut(filePath: string | null, outputLimitBytes: number): Promise<AttemptReport | null> {
-    const { clock, launcher, instrument: find, onStarted } = this.#deps;
+    const { clock, instrument: find, onStarted } = this.#deps;
     const { dispatch } = this;
     const { cpus } = this.domain;
-    const { user } = this.allocation;
-    if (user === null) throw new Error('the attempt has no user');
     const instrument = dispatch.measure === null ? succeed(null) : find(dispatch.measure);
     if (!instrument.ok) {
       const failure = { code: 'NOT_STARTED', message: instrument.error } as const;
@@ -123,9 +136,10 @@ export class Attempt {
     const order = {
       ...dispatch,
       ...(traceparent !== undefined && { traceparent }),
-      ...{ user, filePath, cpus, outputLimitBytes, enter: this.allocation.enter },
+      ...{ filePath, cpus, outputLimitBytes, enter: this.allocation.enter },
     };
-    const launched = await launcher.launch({ ...order, instrument: instrument.value }, this.#kill.signal);
+    const launched = await this.#launch({ ...order, instrument: instrument.value });
+    if (!launched.ok) this.#borrowed?.release();
     if (!launched.ok && launched.error.code === 'NO_ROOM') return null;
     if (!launched.ok) return this.#report({ launched: null, failure: launched.error });
     this.#process = launched.value;
@@ -153,6 +167,13 @@ export class Attempt {
     );
     if (instrument.value === null) return report;
     return withReading(report, instrument.value.reading(this.#end.executionTimeNs));
+  }
+
+  #launch(order: Omit<LaunchOrder, 'user'>): ReturnType<Executor['launch']> {
+    if (this.#borrowed !== null) return this.#borrowed.launch(order, this.#kill.signal);
+    const { user } = this.allocation;
+    if (user === null) throw new Error('the attempt has no user');
+    return this.#deps.launcher.launch({ ...order, user }, this.#kill.signal);
   }
 
   #report(ending: AttemptEnding, cacheUse: CacheUse | null = null): AttemptReport {

@@ -21,6 +21,9 @@ import { describeCapacity, type WorkerCapacity } from './capacity.ts';
 import { CoRunnerTracker } from './co-runners.ts';
 import { type Executor, usesBundle } from './exec/executor.ts';
 import { Fences, isNewer } from './fences.ts';
+import { ProcessPool } from './instances/process-pool.ts';
+import { ResidentSet } from './instances/resident-set.ts';
+import type { Residents } from './instances/types.ts';
 import { type Delivery, Outbox } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
 
@@ -62,6 +65,8 @@ export class Worker implements AsyncDisposable {
   readonly #outbox: Outbox;
   readonly #fences = new Fences(FENCES);
   readonly #company: CoRunnerTracker;
+  readonly #pool: ProcessPool;
+  readonly #residents: ResidentSet;
   readonly #attempts = new Set<Attempt>();
   /** What was killed because this node leaves. */
   #given: readonly HeldAttempt[] = [];
@@ -75,13 +80,32 @@ export class Worker implements AsyncDisposable {
     this.#company = new CoRunnerTracker(dependencies.clock);
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
+    this.#pool = new ProcessPool(dependencies);
+    this.#residents = new ResidentSet({
+      clock,
+      topology: dependencies.topology,
+      pool: this.#pool,
+      company: this.#company,
+      createAllocation: (order) => this.#createAllocation(order),
+    });
+  }
+
+  get residents(): Residents {
+    return this.#residents;
   }
 
   /** Sweeps what an earlier start of the daemon left; only then are dispatches taken. */
   async start(): Promise<void> {
     await this.#deps.launcher.start();
     await this.#deps.partitions.start();
-    if (this.#state === 'new') this.#state = 'running';
+    if (this.#state !== 'new') return;
+    this.#state = 'running';
+    this.#residents.start();
+  }
+
+  /** Stops the resident processes of a deleted function once their calls have ended. */
+  forgetTask(taskId: string): void {
+    this.#pool.forgetTask(taskId);
   }
 
   /** Kills all attempts and reports none. Others may follow: a node that was removed may be let in again. */
@@ -142,8 +166,9 @@ export class Worker implements AsyncDisposable {
     if (shortage !== null) return refuse('DISK_FULL', shortage);
     const attempt = new Attempt(dispatch, domain, {
       ...this.#deps,
-      allocation: new Allocation(dispatch, this.#deps),
+      allocation: this.#createAllocation(dispatch),
       company: this.#company,
+      pool: this.#pool,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
     });
     this.#attempts.add(attempt);
@@ -187,6 +212,10 @@ export class Worker implements AsyncDisposable {
     return describeCapacity(this.#deps.topology, this.#deps.partitions);
   }
 
+  #createAllocation(order: Dispatch): Allocation {
+    return new Allocation(order, { ...this.#deps, launcher: this.#pool });
+  }
+
   /** Everything between a dispatch and the answer to it. */
   async #accept(attempt: Attempt, older: readonly Attempt[]): Promise<Outcome<void, DispatchRefusal>> {
     const { dispatch } = attempt;
@@ -200,7 +229,7 @@ export class Worker implements AsyncDisposable {
     const [noUser, file] = attempt.abandoned.aborted
       ? [null, null]
       : await Promise.all([
-          attempt.allocation.acquireUser(),
+          attempt.reserveProcess(),
           // A bundle may take minutes to fetch, so the workspace gets it after the dispatch is acknowledged.
           usesBundle(dispatch)
             ? null
@@ -285,6 +314,8 @@ export class Worker implements AsyncDisposable {
     this.#outbox.stop();
     this.abandonAll();
     await Promise.all([...this.#attempts].map((attempt) => attempt.gone));
+    await this.#residents.stop();
+    await this.#pool.stop();
     await this.#deps.partitions.stop();
     await this.#deps.launcher.stop();
   }

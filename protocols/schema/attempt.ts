@@ -59,6 +59,8 @@ export const Dispatch = Type.Object({
   graceMs: FunctionSettings.properties.graceMs,
   /** Absent: DEFAULT_SCALING. */
   scaling: FunctionSettings.properties.scaling,
+  /** The run may not use a resident process, because it is part of a benchmark or has secrets of its own. */
+  ownProcess: Type.Optional(Type.Boolean()),
   build: Type.Optional(BuildStep),
   command: Command,
   inputSize: InputSize,

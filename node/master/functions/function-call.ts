@@ -128,7 +128,17 @@ function commandOf(task: Task, asked: string | null): Outcome<string, string> {
 
 type FunctionFields = Pick<
   Dispatch,
-  'inputSize' | 'deployment' | 'function' | 'args' | 'inputs' | 'outputs' | 'network' | 'graceMs' | 'build'
+  | 'inputSize'
+  | 'deployment'
+  | 'function'
+  | 'args'
+  | 'inputs'
+  | 'outputs'
+  | 'network'
+  | 'graceMs'
+  | 'scaling'
+  | 'ownProcess'
+  | 'build'
 >;
 
 /** The part of a dispatch that describes the function and its files, or why the run cannot start. */
@@ -161,5 +171,8 @@ export function dispatchFields(
     ...(args.value !== null && { args: args.value }),
     ...(settings.network !== undefined && { network: settings.network }),
     ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
+    ...(settings.scaling !== undefined && { scaling: settings.scaling }),
+    ...(deployment?.handler != null &&
+      (spec.purpose !== 'run' || spec.secrets.length > 0) && { ownProcess: true }),
   });
 }

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
+from _frozen_importlib_external import PathFinder
+from _thread import get_ident
 
 from fsched_json import RuntimeFailure
 from fsched_loader import INTERPRETER_PATH
@@ -16,13 +18,26 @@ MAX_TEXT = 16_384
 RUNTIME_FILES = (os.path.dirname(__file__) + "/", "<frozen importlib")
 
 
+class StandardFinder:
+    """Prefers standard modules in some threads. Replacing sys.path would break the imports of simultaneous calls."""
+
+    threads: list[int] = []
+
+    @classmethod
+    def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Any:
+        return PathFinder.find_spec(name, INTERPRETER_PATH) if path is None and get_ident() in cls.threads else None
+
+
+sys.meta_path.insert(sys.meta_path.index(PathFinder) if PathFinder in sys.meta_path else 0, StandardFinder)
+
+
 def without_bundle(action: Callable[[Any], Any], argument: Any) -> Any:
     """Keeps a file of the bundle, such as token.py, from replacing a standard module that `action` imports."""
-    path, sys.path = sys.path, INTERPRETER_PATH[:]
+    StandardFinder.threads.append(get_ident())
     try:
         return action(argument)
     finally:
-        sys.path = path
+        StandardFinder.threads.remove(get_ident())
 
 
 def standard_module(name: str) -> Any:
@@ -37,9 +52,7 @@ def configure_logging(logging: Any) -> None:
 
 
 def logging_spec() -> Any:
-    from _frozen_importlib_external import PathFinder
-
-    spec = PathFinder.find_spec("logging")
+    spec = StandardFinder.find_spec("logging") or PathFinder.find_spec("logging")
     execute = spec.loader.exec_module
 
     def execute_and_configure(module: Any) -> None:
@@ -60,7 +73,7 @@ def inspect_argument_count(handler: Callable[..., Any]) -> int:
     return 2
 
 
-def wait_for(awaitable: Awaitable[Any]) -> Any:
+def event_loop() -> Any:
     """All calls share the event loop, because clients that a module keeps between calls are bound to it."""
     asyncio = standard_module("asyncio")
     warnings = standard_module("warnings")
@@ -73,7 +86,11 @@ def wait_for(awaitable: Awaitable[Any]) -> Any:
     if loop is None or loop.is_closed():
         loop = asyncio.new_event_loop()
         asyncio.set_event_loop(loop)
-    return loop.run_until_complete(awaitable)
+    return loop
+
+
+def wait_for(awaitable: Awaitable[Any]) -> Any:
+    return event_loop().run_until_complete(awaitable)
 
 
 def format_stack(error: BaseException) -> str:

@@ -7,6 +7,8 @@
 import type { AttemptResult, CapturedOutput, Dispatch } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
+import type { NodeMemory, ProcessListener, ResidentProcess } from '../instances/process-port.ts';
+import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { LentUser } from '../isolation/types.ts';
 import type { Instrument } from '../profilers/types.ts';
 
@@ -38,6 +40,7 @@ export interface LaunchOrder
     | 'build'
     | 'sha256'
     | 'timeLimitMs'
+    | 'scaling'
   > {
   /** The task's file on this node; it is copied. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
@@ -54,6 +57,18 @@ export interface LaunchOrder
    * rejects, the program isn't started.
    */
   readonly enter?: ((pid: number) => Promise<void>) | null;
+  /** Present for a resident process. */
+  readonly resident?: ResidentHooks;
+}
+
+/** How a driver connects a resident process to the daemon. */
+export interface ResidentHooks {
+  /** Opens the pipes for calls, responses, standard output and standard error. Never throws. */
+  connect(paths: readonly string[]): void;
+  /** Called when the process exists. */
+  attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
+  /** Whether it has been frozen for so long that its memory and disk use need no regular checks. */
+  readonly isIdle: () => boolean;
 }
 
 /** Whether the task's file comes from the bundle cache. */
@@ -144,4 +159,12 @@ export interface Executor {
   lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>>;
   /** An abort of `kill` kills the program and all that it started; before the start it gives `KILLED`. */
   launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
+  /** As `launch`, for a long-lived handler process. Without it, every run has its own process and instances fail. */
+  launchResident?(
+    order: LaunchOrder,
+    listener: ProcessListener,
+    kill: AbortSignal,
+  ): Promise<Outcome<ResidentProcess, LaunchFailure>>;
+  /** Without it, memory pressure evicts no resident process. */
+  readMemory?(): NodeMemory;
 }

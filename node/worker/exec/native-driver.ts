@@ -58,6 +58,7 @@ async function startNatively(
     isHeld: order.enter != null,
     isWarm: prepared.isWarm,
     countsFile: order.instrument == null ? null : countsFileOf(directory),
+    ...(order.resident && { onPipes: order.resident.connect }),
   });
   const ready = started.ok ? await readyOf(started.value, order, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {

@@ -39,6 +39,7 @@ export class ProcessSupervisor {
     this.#deps = dependencies;
     const { order, directory, bytes, allowance, pid, group } = program;
     const { disk, isolator, kill } = dependencies;
+    order.resident?.attach(group);
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
     const uid = order.user.own ? order.user.user.uid : null;
@@ -50,6 +51,7 @@ export class ProcessSupervisor {
         uid,
         hasSubreaper: isolator.launcher !== null,
         limitBytes: this.#memoryLimitBytes,
+        isIdle: order.resident?.isIdle,
         onExceeded: () => {
           this.#isOverMemory = true;
           full.abort();
@@ -64,7 +66,7 @@ export class ProcessSupervisor {
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
       allowance,
-      isIdle: program.isIdle,
+      isIdle: order.resident?.isIdle ?? program.isIdle,
       end: (why) => {
         this.#overDisk = why;
         full.abort();

@@ -16,12 +16,15 @@ export interface WatchedProgram {
   /** Whether its parent adopts its orphans, and has no other children. */
   readonly hasSubreaper: boolean;
   readonly limitBytes: number;
+  /** Whether it is frozen, so that its memory cannot grow. */
+  readonly isIdle?: (() => boolean) | undefined;
   readonly onExceeded: () => void;
 }
 
 /** The next sample is due when a program that allocates at this rate would reach its limit. */
 const BYTES_PER_MS = 4 * 1024 ** 2;
 const MIN_INTERVAL_MS = 25;
+const IDLE_INTERVAL_MS = 100;
 const MAX_INTERVAL_MS = 1000;
 /** How often the whole process table is searched for processes that a walk of the tree misses. */
 const SCAN_INTERVAL_MS = 2000;
@@ -48,6 +51,10 @@ export class MemoryWatch {
       return clock.after(Math.min(MAX_INTERVAL_MS, Math.max(floorMs, dueMs)), () => void sample());
     };
     const sample = async (): Promise<void> => {
+      if (program.isIdle?.()) {
+        cancel = clock.after(IDLE_INTERVAL_MS, () => void sample());
+        return;
+      }
       await this.#scanIfDue();
       const startedAtMs = clock.monotonicMs();
       const subreaper = program.hasSubreaper ? readProcess(program.pid)?.parent : undefined;

@@ -45,6 +45,19 @@ export class RunCgroup {
     this.#write('cgroup.procs', String(pid));
   }
 
+  members(): number[] {
+    return (
+      orNull(() => this.#read('cgroup.procs'))
+        ?.match(/\d+/g)
+        ?.map(Number) ?? []
+    );
+  }
+
+  /** False if the kernel has no freezer (before Linux 5.2), or the group is gone. */
+  setFrozen(isFrozen: boolean): boolean {
+    return orNull(() => this.#write('cgroup.freeze', isFrozen ? '1' : '0')) !== null;
+  }
+
   /** Whether the kernel killed something of it because its memory was used up. */
   wasOutOfMemory(): boolean {
     const events = orNull(() => this.#read('memory.events')) ?? '';

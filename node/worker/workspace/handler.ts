@@ -15,6 +15,12 @@ import { UntrustedEntry } from './untrusted-entry.ts';
 /** In the run directory, outside the working directory and /tmp. */
 const RESPONSE_FILE = 'response';
 
+export const STOPPED: Collected = { problem: 'the handler was stopped' };
+export const EXITED_EARLY: Collected = {
+  problem:
+    'the process exited before the handler returned; return a value instead of exiting, and see its standard error',
+};
+
 export const handlerStep: StepFactory = (run, services) => {
   const { order, directory } = run;
   const handler = order.deployment?.handler;
@@ -30,7 +36,7 @@ export const handlerStep: StepFactory = (run, services) => {
         runtime: runtime.value,
         codeDirectory: plan.codeDirectory,
         environmentDirectory: plan.environmentDirectory,
-        responsePath: join(directory, RESPONSE_FILE),
+        responsePath: order.resident ? 'resident' : join(directory, RESPONSE_FILE),
         function: {
           ...(order.function ?? { name: order.fileName, version: 1 }),
           memoryBytes: services.isolator.memoryLimitBytes(order.memoryBytes),
@@ -38,6 +44,7 @@ export const handlerStep: StepFactory = (run, services) => {
       });
       plan.program = command.words;
       plan.runtimeVariables = command.variables;
+      if (order.resident) return expose(command, plan, run, services);
       plan.allowance.bytes += MAX_RESPONSE_BYTES;
       plan.access.fileBytes = MAX_RESPONSE_BYTES;
       const { runId: id, parameters: event, traceparent, timeLimitMs } = order;
@@ -50,8 +57,9 @@ export const handlerStep: StepFactory = (run, services) => {
         });
       return expose(command, plan, run, services);
     },
-    collect: async (wasStopped) =>
-      wasStopped ? { problem: 'the handler was stopped' } : readResponse(run, services),
+    ...(order.resident === undefined && {
+      collect: async (wasStopped: boolean) => (wasStopped ? STOPPED : readResponse(run, services)),
+    }),
   };
 };
 
@@ -60,11 +68,7 @@ async function readResponse(
   { functions }: WorkspaceServices,
 ): Promise<Collected> {
   await using file = await UntrustedEntry.open(directory, RESPONSE_FILE, order.user.user.uid);
-  if (file === null || file.isDirectory || file.size === 0)
-    return {
-      problem:
-        'the process exited before the handler returned; return a value instead of exiting, and see its standard error',
-    };
+  if (file === null || file.isDirectory || file.size === 0) return EXITED_EARLY;
   if (file.size > MAX_RESPONSE_BYTES)
     return {
       problem: `the return value is larger than ${formatBytes(MAX_VALUE_BYTES)}; write it to an output file instead`,
@@ -72,7 +76,14 @@ async function readResponse(
   const response = decodeResponse(await buffer(file.read(kill)), order.runId);
   if (!response.ok) return { problem: response.error };
   if ('exception' in response.value) return { exception: response.value.exception };
-  const { value } = response.value;
+  return storeValue(response.value.value, { functions });
+}
+
+/** A small value goes into the report, and a large one into the blob store. */
+export async function storeValue(
+  value: Uint8Array,
+  { functions }: Pick<WorkspaceServices, 'functions'>,
+): Promise<Collected> {
   if (value.length <= INLINE_OUTPUT_BYTES) return { value: { json: Buffer.from(value).toString() } };
   const stored = await functions().blobs.ingest(Readable.from([value]), MAX_VALUE_BYTES, {
     mayUseReserve: true,

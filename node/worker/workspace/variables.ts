@@ -1,5 +1,6 @@
 /** The environment variables of a run. It has these and no others. */
 import { delimiter } from 'node:path';
+import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { type LaunchOrder, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
@@ -41,7 +42,7 @@ export const variablesStep: StepFactory = (
       ...{ USER: user, LOGNAME: user },
       ...(isDirect && untrusted),
       ...plan.environment,
-      ...variablesOf(order),
+      ...(order.resident ? residentVariables(order) : variablesOf(order)),
     };
     const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
     if (isDirect || assignments.length === 0) return PREPARED;
@@ -61,6 +62,19 @@ function merge(ofRuntime: Variables, ofTask: Variables): Variables {
   return merged;
 }
 
+/** The run id and attempt mark the process for the reaper. The variables of a run arrive with its call. */
+const residentVariables = ({
+  runId,
+  attempt,
+  taskId,
+  scaling = DEFAULT_SCALING,
+}: LaunchOrder): Variables => ({
+  FSCHED_RUN_ID: runId,
+  FSCHED_ATTEMPT: String(attempt),
+  FSCHED_TASK_ID: taskId,
+  FSCHED_CONCURRENCY: String(scaling.concurrency),
+});
+
 /** What tells a program of its run. */
 export function variablesOf({
   runId,
@@ -69,7 +83,7 @@ export function variablesOf({
   inputSize,
   parameters,
   traceparent,
-}: LaunchOrder): Record<string, string> {
+}: Omit<LaunchOrder, 'user'>): Record<string, string> {
   return {
     // As OpenTelemetry has it for processes that one starts.
     ...(traceparent !== undefined && { TRACEPARENT: traceparent }),

@@ -10,16 +10,20 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { orNull } from '../../../lib/or-null.ts';
+import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from '../../../runtimes/resident-descriptors.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 import type { Owner } from '../../workspace/work-directory.ts';
+import type { ResidentHooks } from '../executor.ts';
 import type { OpenPipe, PipePool } from './pipe-pool.ts';
 
 /** Our end of a pipe. */
 export type OutputPipe = Pick<OpenPipe, 'reader' | 'readFd'>;
 
+type Stdio = ('ignore' | 'pipe' | number)[];
+
 export interface ProgramStreams {
   /** For `spawn`. Where this machine can't make pipes, Node makes its own for `'pipe'`. */
-  readonly stdio: readonly ('ignore' | 'pipe' | number)[];
+  readonly stdio: Readonly<Stdio>;
   /** Null where Node makes the pipe. */
   readonly stdout: OutputPipe | null;
   readonly stderr: OutputPipe | null;
@@ -41,6 +45,8 @@ export async function openStreams(
     readonly latched: boolean;
     /** Handed on as descriptor FILTER_DESCRIPTOR, and closed here with the others; null: nothing. */
     readonly filterFd: number | null;
+    /** Takes over our ends for a resident process. */
+    readonly connect?: ResidentHooks['connect'] | undefined;
   },
 ): Promise<ProgramStreams> {
   const descriptors: number[] = [];
@@ -56,10 +62,10 @@ export async function openStreams(
     descriptors.push(fd);
     return fd;
   };
-  const { filterFd } = options;
+  const { filterFd, connect } = options;
   if (filterFd !== null) keep(filterFd);
   try {
-    for (let stream = 1; stream <= 2; stream++) {
+    for (let stream = 1; stream <= (connect ? 4 : 2); stream++) {
       const pipe = await pool.take();
       pipes.push(pipe);
       if (pipe !== null) keep(pipe.writeFd);
@@ -79,17 +85,32 @@ export async function openStreams(
     );
     if (filterFd !== null) others[FILTER_DESCRIPTOR - 3] = filterFd;
     const [stdout, stderr] = [pipes[0] ?? null, pipes[1] ?? null];
-    return {
-      stdio: [inputFd, stdout?.writeFd ?? 'pipe', stderr?.writeFd ?? 'pipe', ...others],
-      stdout,
-      stderr,
-      handOver,
-      discard,
-    };
+    const stdio: Stdio = [inputFd, stdout?.writeFd ?? 'pipe', stderr?.writeFd ?? 'pipe', ...others];
+    if (connect === undefined) return { stdio, stdout, stderr, handOver, discard };
+    keep(connectResident(pipes, stdio, connect));
+    return { stdio, stdout: null, stderr: null, handOver, discard };
   } catch (error) {
     discard();
     throw error;
   }
+}
+
+/** Adds the resident pipes to `stdio`. Returns a descriptor that the caller closes after the start. */
+function connectResident(
+  pipes: readonly (OpenPipe | null)[],
+  stdio: Stdio,
+  connect: ResidentHooks['connect'],
+): number {
+  const [stdout, stderr, calls, responses] = pipes;
+  if (!stdout || !stderr || !calls || !responses)
+    throw new Error('its pipes could not be created; install mkfifo and check the free disk space');
+  const pathOf = ({ readFd }: OpenPipe): string => `/proc/self/fd/${readFd}`;
+  const blocking = openSync(pathOf(calls), constants.O_RDONLY);
+  stdio[CALLS_DESCRIPTOR] = blocking;
+  stdio[RESPONSES_DESCRIPTOR] = responses.writeFd;
+  connect([calls, responses, stdout, stderr].map(pathOf));
+  for (const pipe of pipes) pipe?.reader.destroy();
+  return blocking;
 }
 
 /** A descriptor, to be read, of a file that has no name any more. */

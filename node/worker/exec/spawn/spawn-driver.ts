@@ -93,6 +93,7 @@ async function spawnProgram(
       input,
       owner: isolator.ownerOf(order.user),
       latched: held,
+      connect: order.resident?.connect,
       filterFd: isolator.openFilter(),
     });
     const stdio = [...streams.stdio];

@@ -1,0 +1,48 @@
+"""What every call of a Python handler needs."""
+
+from __future__ import annotations
+
+import os
+import time
+
+import fsched_json
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Callable
+
+CO_VARARGS = 4
+
+
+class LambdaContext:
+    def __init__(self, request_id: str, deadline_ms: int) -> None:
+        variable = os.environ.get
+        self.aws_request_id = request_id
+        self.function_name = variable("AWS_LAMBDA_FUNCTION_NAME")
+        self.function_version = variable("AWS_LAMBDA_FUNCTION_VERSION")
+        self.invoked_function_arn = variable("FSCHED_FUNCTION_ARN")
+        self.memory_limit_in_mb = variable("AWS_LAMBDA_FUNCTION_MEMORY_SIZE")
+        self.log_group_name = variable("AWS_LAMBDA_LOG_GROUP_NAME")
+        self.log_stream_name = variable("AWS_LAMBDA_LOG_STREAM_NAME")
+        self.identity = fsched_json.Namespace(cognito_identity_id=None, cognito_identity_pool_id=None)
+        self.client_context = self.tenant_id = None
+        self._deadline_ms = deadline_ms
+
+    def get_remaining_time_in_millis(self) -> int:
+        return max(0, self._deadline_ms - int(time.time() * 1000))
+
+
+def argument_count(handler: Callable[..., Any]) -> int:
+    if type(handler) is type(argument_count) and not handler.__code__.co_flags & CO_VARARGS:
+        return handler.__code__.co_argcount
+    from fsched_support import inspect_argument_count
+
+    return inspect_argument_count(handler)
+
+
+def flush(*streams: Any) -> None:
+    for stream in streams:
+        try:
+            stream.flush()
+        except Exception:
+            pass  # The function closed or replaced it.

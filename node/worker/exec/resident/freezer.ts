@@ -1,0 +1,87 @@
+/** Suspends a resident process and its descendants: with the cgroup freezer if there is one, and otherwise with SIGSTOP. */
+import { orNull } from '../../../lib/or-null.ts';
+import { pause } from '../../../lib/pause.ts';
+import type { Clock } from '../../../lib/ports.ts';
+import { readMemoryBytes } from '../../../os/procfs.ts';
+import { readCpuUsage } from './usage.ts';
+
+/** A process that forks during one round has its child stopped in the next. */
+const MAX_ROUNDS = 8;
+const CHECK_MS = 2000;
+/** Threads take a moment to stop, and the kernel counts in ticks. */
+const TOLERANCE_NS = 100e6;
+
+interface FreezerDependencies {
+  readonly members: () => Promise<readonly number[]>;
+  /** False if there is no cgroup freezer. */
+  readonly setFrozen: (isFrozen: boolean) => boolean;
+  /** Called if the process runs although it was stopped, as it can with a timer that sends SIGCONT. */
+  readonly onEscape: () => void;
+  readonly clock: Clock;
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+export class Freezer {
+  memoryBytes = 0;
+  /** Whether it has been frozen for at least one check interval. */
+  isIdle = false;
+  readonly #deps: FreezerDependencies;
+  readonly #stopped = new Set<number>();
+  #frozen: AbortController | null = null;
+
+  constructor(dependencies: FreezerDependencies) {
+    this.#deps = dependencies;
+  }
+
+  freeze(): void {
+    if (this.#frozen !== null) return;
+    this.#frozen = new AbortController();
+    void this.#keepFrozen(this.#frozen.signal);
+  }
+
+  thaw(): void {
+    if (this.#frozen === null) return;
+    this.#deps.setFrozen(false);
+    for (const pid of this.#stopped) orNull(() => process.kill(pid, 'SIGCONT'));
+    this.forget();
+  }
+
+  /** Sends no signal, because the ids of processes that have ended may be reused. */
+  forget(): void {
+    this.#frozen?.abort(null);
+    this.#frozen = null;
+    this.#stopped.clear();
+    this.isIdle = false;
+  }
+
+  async #keepFrozen(thawed: AbortSignal): Promise<void> {
+    const { members, setFrozen, onEscape, clock } = this.#deps;
+    const hasCgroup = setFrozen(true);
+    const pids = hasCgroup ? await members() : await this.#stopAll(thawed);
+    this.memoryBytes = sum(pids.map(readMemoryBytes));
+    const cpuNs = (all: readonly number[]): number =>
+      sum(all.map(readCpuUsage).map((usage) => (usage ? usage.userNs + usage.systemNs : 0)));
+    const allowedNs = cpuNs(pids) + TOLERANCE_NS;
+    for (;;) {
+      await pause(clock, CHECK_MS, thawed);
+      const current = hasCgroup || thawed.aborted ? [] : await members();
+      if (thawed.aborted) return;
+      if (cpuNs(current) > allowedNs) return onEscape();
+      this.isIdle = true;
+      if (hasCgroup) return;
+    }
+  }
+
+  async #stopAll(thawed: AbortSignal): Promise<readonly number[]> {
+    for (let round = 1; ; round++) {
+      const pids = await this.#deps.members();
+      const running = pids.filter((pid) => !this.#stopped.has(pid));
+      if (thawed.aborted || running.length === 0 || round > MAX_ROUNDS) return pids;
+      for (const pid of running) {
+        this.#stopped.add(pid);
+        orNull(() => process.kill(pid, 'SIGSTOP'));
+      }
+    }
+  }
+}

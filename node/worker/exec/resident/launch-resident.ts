@@ -1,0 +1,134 @@
+/** Starts a resident process through the same workspace, driver and supervisor as a run. */
+import { existsSync } from 'node:fs';
+import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { formatCpuList } from '../../../llc/cpu-list.ts';
+import { readProcess } from '../../../os/procfs.ts';
+import type { ProcessListener, ResidentProcess } from '../../instances/process-port.ts';
+import { readTreeMemory } from '../../isolation/memory-usage.ts';
+import { findMembers } from '../../quota/run-usage.ts';
+import { storeValue } from '../../workspace/handler.ts';
+import { messageOf, type WorkspaceServices } from '../../workspace/step.ts';
+import type { Driver } from '../driver.ts';
+import { execute } from '../execute.ts';
+import { type LaunchFailure, type LaunchOrder, notStarted, type ResidentHooks } from '../executor.ts';
+import { succeeds } from '../spawn/exec-chain.ts';
+import { Freezer } from './freezer.ts';
+import { openPipes, type ResidentPipes } from './pipes.ts';
+import { readUsage } from './usage.ts';
+
+interface Connection {
+  pipes: ResidentPipes | null;
+  /** Why there are no pipes. */
+  problem: string;
+  group: Parameters<ResidentHooks['attach']>[0];
+  /** Null before the start and after the exit. */
+  pid: number | null;
+  unreadBytes: number;
+}
+
+export async function launchResident(
+  order: LaunchOrder,
+  listener: ProcessListener,
+  kill: AbortSignal,
+  services: WorkspaceServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
+): Promise<Outcome<ResidentProcess, LaunchFailure>> {
+  const { clock, driver, isolator } = services;
+  const isNative = isolator.launcher !== null;
+  const state: Connection = { pipes: null, problem: '', group: null, pid: null, unreadBytes: 0 };
+  const stop = new AbortController();
+  const members = async (): Promise<readonly number[]> =>
+    state.pid === null ? [] : (state.group?.members() ?? listMembers(state.pid, order, isNative));
+  const setFrozen = (isFrozen: boolean): boolean => state.group?.setFrozen(isFrozen) ?? false;
+  const freezer = new Freezer({ members, setFrozen, clock, onEscape: () => stop.abort() });
+  const resident = hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock));
+  const request = {
+    order: { ...order, resident },
+    kill: AbortSignal.any([kill, stop.signal]),
+    isWarm: false,
+  };
+  const launched = await execute(request, driver, services);
+  const { pipes } = state;
+  if (!launched.ok) {
+    pipes?.close();
+    return launched;
+  }
+  const { pid, exited, ended } = launched.value;
+  if (pipes === null) {
+    stop.abort();
+    await ended;
+    return notStarted(`the pipes of the handler's process could not be opened: ${state.problem}`);
+  }
+  state.pid = pid;
+  void exited?.then(() => {
+    state.pid = null;
+  });
+  return succeed({
+    ...launched.value,
+    members,
+    send: pipes.send,
+    drainOutput: pipes.drainOutput,
+    unreadBytes: () => state.unreadBytes,
+    pin: async (cpus) => !isolator.pins || pin(await members(), cpus, services),
+    freeze: () => freezer.freeze(),
+    thaw: () => freezer.thaw(),
+    memoryBytes: () => freezer.memoryBytes,
+    usage: () => (isNative && state.pid !== null ? readUsage(pid) : null),
+    countRun: (isWarm) => void services.starts[isWarm ? 'warm' : 'cold']++,
+    storeValue: (value) =>
+      storeValue(value, services).catch((error: unknown) => ({
+        problem: `the return value could not be stored: ${messageOf(error)}`,
+      })),
+    ended: ended.finally(() => {
+      freezer.forget();
+      state.unreadBytes = pipes.close();
+    }),
+  });
+}
+
+function hooksOf(
+  state: Connection,
+  freezer: Freezer,
+  open: (paths: readonly string[]) => ResidentPipes,
+): ResidentHooks {
+  return {
+    connect(paths) {
+      try {
+        state.pipes = open(paths);
+      } catch (error) {
+        state.problem = messageOf(error);
+      }
+    },
+    attach(group) {
+      state.group = group;
+    },
+    isIdle: () => freezer.isIdle,
+  };
+}
+
+/** The launcher's init process adopts orphans, so a walk from there is complete. Otherwise all processes are scanned. */
+async function listMembers(
+  pid: number,
+  { user }: LaunchOrder,
+  isNative: boolean,
+): Promise<readonly number[]> {
+  const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
+  const init = parentOf(pid);
+  // If its init was killed, its parent is a process whose other children belong to other runs.
+  if (isNative && parentOf(parentOf(init)) === process.pid && existsSync('/proc/thread-self/children'))
+    return (await readTreeMemory([init])).map((each) => each.pid).filter((each) => each !== init);
+  const found = await findMembers([{ name: '', pid, uid: user.own ? user.user.uid : null }]);
+  return found.get('') ?? [];
+}
+
+async function pin(
+  pids: readonly number[],
+  cpus: readonly number[],
+  { findProgram }: WorkspaceServices,
+): Promise<boolean> {
+  const taskset = await findProgram('taskset');
+  if (!taskset.ok) return false;
+  for (const pid of pids)
+    if (!(await succeeds([taskset.value, '-a', '-p', '-c', formatCpuList(cpus), String(pid)], {})))
+      return false;
+  return true;
+}

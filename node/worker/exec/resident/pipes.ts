@@ -1,0 +1,100 @@
+/** The daemon's ends of the four pipes of a resident process. No other process relays their data. */
+import { closeSync, constants, openSync, readSync } from 'node:fs';
+import { Socket } from 'node:net';
+import type { Clock } from '../../../lib/ports.ts';
+import type { ProcessListener } from '../../instances/process-port.ts';
+
+const CHUNK_BYTES = 65_536;
+/** The default of /proc/sys/fs/pipe-max-size. It bounds a drain while the process continues to write. */
+const MAX_PIPE_BYTES = 1024 ** 2;
+/** Reads are synchronous, so all processes share these. A response causes a drain of output, which needs its own. */
+const BUFFERS = { response: Buffer.allocUnsafe(CHUNK_BYTES), output: Buffer.allocUnsafe(CHUNK_BYTES) };
+/** A pipe is paused when it has taken more than this share of the event loop, by more than the burst. */
+const THROTTLE = { share: 0.25, burstMs: 10, copiedBytesPerMs: 2 * 1024 ** 2 };
+
+/** Returns 0 if the pipe is empty. That is the usual case, and most of its cost would be the stack trace of EAGAIN. */
+function readNow(fd: number, buffer: Buffer): number {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  try {
+    return readSync(fd, buffer, 0, buffer.length, null);
+  } catch {
+    return 0;
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+}
+
+function drain(fd: number, buffer: Buffer, onData?: (bytes: Buffer) => void): number {
+  let total = 0;
+  for (let length = buffer.length; length === buffer.length && total < MAX_PIPE_BYTES; total += length) {
+    length = readNow(fd, buffer);
+    if (length > 0) onData?.(buffer.subarray(0, length));
+  }
+  return total;
+}
+
+const openForReading = (path: string): number => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+
+/** `onread` bypasses the stream's buffer, so synchronous and asynchronous reads stay in order. */
+function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => void, clock: Clock) {
+  const fd = openForReading(path);
+  let paidAtMs = 0;
+  const callback = (length: number): boolean => {
+    const startedAtMs = clock.monotonicMs();
+    onData(buffer.subarray(0, length));
+    // A daemon that was descheduled during the callback must not penalize the process for long.
+    const costMs =
+      Math.min(THROTTLE.burstMs / 2, clock.monotonicMs() - startedAtMs) + length / THROTTLE.copiedBytesPerMs;
+    paidAtMs = Math.max(paidAtMs, startedAtMs) + costMs / THROTTLE.share;
+    const pauseMs = paidAtMs - startedAtMs - THROTTLE.burstMs / THROTTLE.share;
+    if (pauseMs > 0) clock.after(pauseMs, () => socket.resume());
+    return pauseMs <= 0;
+  };
+  const options = { fd, readable: true, writable: false, onread: { buffer, callback } };
+  const socket = new Socket(options).on('error', () => undefined);
+  return {
+    drain(): void {
+      if (!socket.destroyed) drain(fd, buffer, onData);
+    },
+    [Symbol.dispose]: (): void => void socket.destroy(),
+  };
+}
+
+export type ResidentPipes = ReturnType<typeof openPipes>;
+
+/** @throws if the daemon is out of descriptors */
+export function openPipes(paths: readonly string[], listener: ProcessListener, clock: Clock) {
+  const [callsPath = '', responsesPath = '', stdoutPath = '', stderrPath = ''] = paths;
+  using opening = new DisposableStack();
+  // With a read end of its own, the daemon can tell whether a process that died had read its call.
+  const unread = opening.adopt(openForReading(callsPath), closeSync);
+  const fd = openSync(callsPath, constants.O_WRONLY | constants.O_NONBLOCK);
+  const calls = new Socket({ fd, readable: false, writable: true }).on('error', () => undefined);
+  opening.defer(() => void calls.destroy());
+  const responses = opening.use(
+    openReader(responsesPath, BUFFERS.response, (bytes) => listener.onResponse(bytes), clock),
+  );
+  const stdout = opening.use(
+    openReader(stdoutPath, BUFFERS.output, (bytes) => listener.onOutput('stdout', bytes), clock),
+  );
+  const stderr = opening.use(
+    openReader(stderrPath, BUFFERS.output, (bytes) => listener.onOutput('stderr', bytes), clock),
+  );
+  const opened = opening.move();
+  const drainOutput = (): void => {
+    stdout.drain();
+    stderr.drain();
+  };
+  return {
+    send: (frame: Buffer): void => void calls.write(frame),
+    drainOutput,
+    /** Call it once. Delivers what is left, and returns the number of bytes that the process did not read. */
+    close(): number {
+      using _ = opened;
+      responses.drain();
+      drainOutput();
+      return drain(unread, BUFFERS.output);
+    },
+  };
+}

@@ -1,0 +1,213 @@
+/**
+ * A durable run as one call on a resident process. To its attempt, it looks like a process of its own.
+ *
+ * Only the end of the process can stop a call. Other runs in that process then end without a result, as do all runs
+ * in a shared process that crashes. The master queues them again, and later attempts share with no other run.
+ */
+import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import type { Clock } from '../../lib/ports.ts';
+import { type HandlerResponse, headerField } from '../../runtimes/protocol.ts';
+import {
+  KILLED,
+  type LaunchedProcess,
+  type LaunchFailure,
+  type LaunchOrder,
+  notStarted,
+  type ProcessEnd,
+} from '../exec/executor.ts';
+import { EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
+import { variablesOf } from '../workspace/variables.ts';
+import type { HandlerProcess, Placement, Use } from './handler-process.ts';
+import { type ProcessPool, scalingOf } from './process-pool.ts';
+import type { ResidentProcess } from './process-port.ts';
+import { RunOutput } from './run-output.ts';
+
+type RunOrder = Omit<LaunchOrder, 'user'>;
+type Ending = HandlerResponse | 'queued' | 'unread' | 'read';
+type Verdict = Omit<ProcessEnd, 'stdout' | 'stderr' | 'executionTimeNs' | 'usage'>;
+
+const RETURNED = {
+  exitStatus: 0,
+  signal: null,
+  killed: false,
+  outOfMemoryAtBytes: null,
+  overDisk: null,
+  isGone: true,
+};
+const NO_USAGE: ProgramUsage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMemoryBytes: 0 };
+/** The attempt reports nothing for this code, so the run is queued again. */
+const INTERRUPTED: LaunchFailure = { code: 'NO_ROOM', message: 'another run stopped the shared process' };
+
+export function mayBorrow(dispatch: Dispatch): boolean {
+  const { deployment, build, measure, ownProcess, inputs = [], outputs = [], args = [] } = dispatch;
+  if (deployment?.handler == null || build !== undefined || measure !== null || ownProcess) return false;
+  return inputs.length + outputs.length + args.length === 0 && scalingOf(dispatch).idleTimeoutMs > 0;
+}
+
+export class BorrowedRun {
+  readonly #process: HandlerProcess;
+  readonly #placement: Placement;
+  readonly #clock: Clock;
+  readonly #isNew: boolean;
+  readonly #isWarm: boolean;
+  readonly #overlapsBefore: number;
+  readonly #ending = Promise.withResolvers<Ending>();
+  readonly #stops = { killed: false, terminated: false };
+  #use: Use | null;
+  #hasEnded = false;
+
+  /** Reserves a process, and starts one if none is free. The caller must call `release`. */
+  constructor(dispatch: Dispatch, placement: Placement, pool: ProcessPool, clock: Clock) {
+    // A process can be in only one partition.
+    const isExclusive = dispatch.attempt > 1 || (dispatch.sensitive && placement.enter !== null);
+    const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
+    const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs }) => {
+      if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
+      return uses.run < limit && uses.allocation + uses.call + uses['exclusive-run'] === 0;
+    });
+    this.#process = found ?? pool.start(dispatch, placement);
+    this.#placement = placement;
+    this.#clock = clock;
+    this.#isNew = found === null;
+    this.#isWarm = this.#process.startupMs !== null;
+    this.#overlapsBefore = this.#process.overlaps;
+    this.#use = isExclusive ? 'exclusive-run' : 'run';
+    this.#process.acquire(this.#use);
+  }
+
+  /** Null once the process has a user id. */
+  async acquireUser(): Promise<{ readonly code: 'FULL'; readonly message: string } | null> {
+    const user = await this.#process.user;
+    return user.ok ? null : { code: 'FULL', message: user.error };
+  }
+
+  /** Idempotent. */
+  release(): void {
+    if (this.#use === null) return;
+    this.#process.release(this.#use);
+    this.#use = null;
+    if (this.#process.isUnused && this.#process.startupMs === null) this.#process.kill();
+  }
+
+  async launch(order: RunOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+    if (kill.aborted) return fail(KILLED);
+    kill.addEventListener('abort', () => this.#interrupt('killed') && this.#process.kill(), { once: true });
+    const output = {
+      stdout: new RunOutput(order.outputLimitBytes),
+      stderr: new RunOutput(order.outputLimitBytes),
+    };
+    let deadlineMs: number | undefined;
+    const submit = (): void =>
+      this.#submit(order, output, () => deadlineMs ?? this.#clock.nowMs() + order.timeLimitMs);
+    // The run that starts a process also gets the output of its initialization.
+    if (this.#isNew) submit();
+    const started = await this.#process.started;
+    if (!started.ok) return started.error.code === 'KILLED' && !kill.aborted ? fail(INTERRUPTED) : started;
+    const process = started.value;
+    const problem = this.#isNew ? null : await this.#process.place(this.#placement);
+    if (problem !== null) {
+      this.#process.retire();
+      return notStarted(problem);
+    }
+    const startedAtMs = this.#clock.nowMs();
+    deadlineMs = startedAtMs + order.timeLimitMs;
+    if (!this.#isNew) process.drainOutput();
+    const ended = this.#conclude(process, output);
+    if (!this.#isNew) submit();
+    process.countRun(this.#isWarm);
+    return succeed({
+      ...{ pid: process.pid, isolation: process.isolation, isWarm: this.#isWarm, startedAtMs, ended },
+      cpus: process.cpus.length === 0 ? [] : this.#process.cpus,
+      preparedAtMs: this.#isNew ? process.preparedAtMs : startedAtMs,
+      exited: this.#ending.promise,
+      output: (stream, offset) => output[stream].from(offset),
+      terminate: () => !this.#hasEnded && process.terminate?.() === true && this.#interrupt('terminated'),
+    });
+  }
+
+  #submit(order: RunOrder, output: Record<OutputStream, RunOutput>, onSend: () => number): void {
+    const end = (ending: Ending): void => {
+      this.#hasEnded = true;
+      this.#ending.resolve(ending);
+    };
+    this.#process.session.submit({
+      id: headerField(order.runId),
+      event: Buffer.from(order.parameters?.trim() || '{}'),
+      traceparent: order.traceparent,
+      variables: scalingOf(this.#process.order).concurrency === 1 ? variablesOf(order) : undefined,
+      onSend,
+      onOutput: (stream, bytes) => output[stream].append(bytes),
+      onResponse: end,
+      onLost: end,
+    });
+  }
+
+  /** False if the call has ended, and the process may be serving another. */
+  #interrupt(how: 'killed' | 'terminated'): boolean {
+    if (this.#hasEnded || this.#use === null) return false;
+    this.#stops[how] = true;
+    this.#process.isInterrupted = true;
+    this.#process.retire();
+    return true;
+  }
+
+  get #wasShared(): boolean {
+    return this.#process.overlaps !== this.#overlapsBefore;
+  }
+
+  async #conclude(
+    process: ResidentProcess,
+    output: Record<OutputStream, RunOutput>,
+  ): Promise<ProcessEnd | null> {
+    const before = this.#wasShared ? null : this.#isNew ? NO_USAGE : process.usage();
+    const startedAtMs = this.#clock.monotonicMs();
+    const ending = await this.#ending.promise;
+    const executionTimeNs = Math.round((this.#clock.monotonicMs() - startedAtMs) * 1e6);
+    const after = this.#wasShared ? null : (this.#process.end?.usage ?? process.usage());
+    const usage = before && after && usageBetween(before, after);
+    const verdict = await this.#judge(ending, process);
+    this.release();
+    return (
+      verdict && {
+        ...verdict,
+        executionTimeNs,
+        usage,
+        stdout: output.stdout.captured,
+        stderr: output.stderr.captured,
+      }
+    );
+  }
+
+  async #judge(ending: Ending, process: ResidentProcess): Promise<Verdict | null> {
+    if (this.#stops.killed || this.#stops.terminated) {
+      // Other stopped runs keep the rest of their grace period.
+      this.release();
+      if (this.#process.state === 'killed') await this.#process.gone;
+      const exit =
+        typeof ending === 'string'
+          ? this.#process.end
+          : { ...RETURNED, exitStatus: 'value' in ending ? 0 : 1 };
+      return exit && { ...exit, ...this.#stops, collected: STOPPED };
+    }
+    const { end, fault, startupMs, isInterrupted } = this.#process;
+    // After a SIGTERM that was meant for another run, even a return value may be incomplete.
+    if (isInterrupted) return null;
+    if (typeof ending !== 'string') {
+      if ('value' in ending) return { ...RETURNED, collected: await process.storeValue(ending.value) };
+      return { ...RETURNED, exitStatus: 1, collected: ending };
+    }
+    const mayBeInnocent = this.#wasShared || (ending !== 'read' && !this.#isNew);
+    if (end === null || (startupMs !== null && mayBeInnocent)) return null;
+    if (fault !== null) return { ...RETURNED, exitStatus: 1, collected: { exception: fault.error } };
+    return { ...end, collected: EXITED_EARLY };
+  }
+}
+
+const usageBetween = (before: ProgramUsage, after: ProgramUsage): ProgramUsage => ({
+  userNs: Math.max(0, after.userNs - before.userNs),
+  systemNs: Math.max(0, after.systemNs - before.systemNs),
+  minorFaults: Math.max(0, after.minorFaults - before.minorFaults),
+  peakMemoryBytes: after.peakMemoryBytes,
+});

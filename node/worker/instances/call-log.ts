@@ -1,0 +1,34 @@
+/** Decodes and bounds the log of one direct call, or the log between two calls. */
+import { StringDecoder } from 'node:string_decoder';
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import { formatBytes } from '../../lib/format.ts';
+import type { LogChunk } from './types.ts';
+
+const RETAINED_BYTES = 256 * 1024;
+export const MAX_LOG_BYTES = 8 * 1024 ** 2;
+
+export class CallLog {
+  readonly #requestId: string | null;
+  readonly #onLog: (chunk: LogChunk) => void;
+  readonly #decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
+  #bytes = 0;
+
+  constructor(requestId: string | null, onLog: (chunk: LogChunk) => void) {
+    this.#requestId = requestId;
+    this.#onLog = onLog;
+  }
+
+  /** False once the log exceeds MAX_LOG_BYTES. */
+  write(stream: OutputStream, bytes: Buffer): boolean {
+    const room = RETAINED_BYTES - this.#bytes;
+    this.#bytes += bytes.length;
+    if (room > 0) this.#emit(stream, this.#decoders[stream].write(bytes.subarray(0, room)));
+    if (room >= 0 && bytes.length > room)
+      this.#emit('stderr', `\n[log truncated after ${formatBytes(RETAINED_BYTES)}]\n`);
+    return this.#bytes <= MAX_LOG_BYTES;
+  }
+
+  #emit(stream: OutputStream, text: string): void {
+    if (text !== '') this.#onLog({ requestId: this.#requestId, stream, text });
+  }
+}

@@ -1,0 +1,118 @@
+/** One direct invocation on one process, with its time limit, log and result. */
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import { type Call, type CallResult, LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import { type HandlerResponse, headerField } from '../../runtimes/protocol.ts';
+import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
+import { type Fault, faultOf, INSTANCE_STOPPED, invalidFunction, logFlood, timedOut } from './faults.ts';
+import type { HandlerProcess } from './handler-process.ts';
+import type { Exchange } from './session.ts';
+import type { LogChunk } from './types.ts';
+
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+export interface CallContext {
+  readonly timeLimitMs: number;
+  readonly onLog: (chunk: LogChunk) => void;
+  readonly clock: Clock;
+}
+
+/** Why an ended process never loaded its handler. Null if it did, or if the function is not the cause. */
+export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerProcess): Fault | null {
+  if (launchFailure?.code === 'BAD_COMMAND') return invalidFunction(launchFailure.message);
+  if (startupMs !== null || end === null || fault === INSTANCE_STOPPED) return null;
+  const cause = fault ?? faultOf(end);
+  return end.killed && cause.failure === 'crash' ? null : { failure: 'init', error: cause.error };
+}
+
+export class DirectCall implements Exchange {
+  readonly id: string;
+  readonly event: Uint8Array;
+  readonly traceparent: string | undefined;
+  readonly #requestId: string;
+  readonly #process: HandlerProcess;
+  readonly #context: CallContext;
+  readonly #result = Promise.withResolvers<CallResult>();
+  #log: CallLog | null = null;
+  #tail: Uint8Array | null;
+  #sentAtMs: number | null = null;
+  #isFirst = false;
+  #cancelLimit: Cancel | null = null;
+
+  constructor(call: Call, process: HandlerProcess, context: CallContext) {
+    this.id = headerField(call.requestId);
+    this.event = call.event;
+    this.traceparent = call.traceparent;
+    this.#requestId = call.requestId;
+    this.#tail = call.wantsLogTail ? new Uint8Array() : null;
+    this.#process = process;
+    this.#context = context;
+  }
+
+  start(): Promise<CallResult> {
+    const { session, uses } = this.#process;
+    if (session.has(this.id))
+      return Promise.resolve({ type: 'not-started', message: `request ${this.id} is already in progress` });
+    this.#isFirst = session.served === 0 && uses.call === 0;
+    this.#process.acquire('call');
+    session.submit(this);
+    return this.#result.promise;
+  }
+
+  onSend(): number {
+    const { clock, timeLimitMs } = this.#context;
+    this.#sentAtMs = clock.monotonicMs();
+    this.#cancelLimit = clock.after(Math.min(timeLimitMs, LONGEST_TIMER_MS), () =>
+      this.#abandon(timedOut(timeLimitMs)),
+    );
+    return clock.nowMs() + timeLimitMs;
+  }
+
+  onOutput(stream: OutputStream, bytes: Buffer, isOwn: boolean): void {
+    if (this.#tail !== null && (isOwn || this.#sentAtMs === null))
+      this.#tail = Buffer.concat([this.#tail, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(-LOG_TAIL_BYTES);
+    if (!isOwn) return;
+    this.#log ??= new CallLog(this.#requestId, this.#context.onLog);
+    if (!this.#log.write(stream, bytes)) this.#abandon(logFlood(MAX_LOG_BYTES));
+  }
+
+  onResponse(response: HandlerResponse): void {
+    if ('value' in response) this.#finish({ type: 'value', value: response.value, ...this.#measurements() });
+    else this.#fail({ failure: 'exception', error: response.exception });
+  }
+
+  onLost(progress: 'queued' | 'unread' | 'read'): void {
+    const { fault, end, launchFailure } = this.#process;
+    const cause = progress === 'read' ? (fault ?? faultOf(end)) : initFaultOf(this.#process);
+    const message =
+      launchFailure?.message ?? "the handler's process ended before it read the call; see its logs";
+    if (cause === null) this.#finish({ type: 'not-started', message });
+    else this.#fail(cause);
+  }
+
+  /** One call cannot be interrupted, so the process is killed as soon as its other calls have ended. */
+  #abandon(fault: Fault): void {
+    this.#process.session.abandon(this);
+    this.#process.retire();
+    this.#fail(fault);
+  }
+
+  #fail(fault: Fault): void {
+    this.#finish({ type: 'error', ...fault, ...this.#measurements() });
+  }
+
+  #finish(result: CallResult): void {
+    this.#cancelLimit?.();
+    this.#process.release('call');
+    this.#result.resolve(result);
+  }
+
+  #measurements(): { durationMs: number; coldStartMs?: number; logTail?: Uint8Array } {
+    const { startupMs } = this.#process;
+    return {
+      durationMs: this.#sentAtMs === null ? 0 : this.#context.clock.monotonicMs() - this.#sentAtMs,
+      ...(this.#isFirst && startupMs !== null && { coldStartMs: startupMs }),
+      ...(this.#tail !== null && { logTail: this.#tail }),
+    };
+  }
+}

@@ -1,0 +1,62 @@
+/** The errors of calls that get no response from their handler. The type names follow AWS Lambda where it has one. */
+import type { HandlerException } from '../../../protocols/schema/function.ts';
+import type { CallFailure } from '../../../protocols/schema/invocation.ts';
+import { formatBytes } from '../../lib/format.ts';
+import type { ProcessEnd } from '../exec/executor.ts';
+
+export interface Fault {
+  readonly failure: CallFailure;
+  readonly error: HandlerException;
+}
+
+const fault = (failure: CallFailure, type: string, message: string): Fault => ({
+  failure,
+  error: { type, message: message.slice(0, 4096), stack: '' },
+});
+
+export const timedOut = (limitMs: number): Fault =>
+  fault(
+    'timeout',
+    'Sandbox.Timedout',
+    `the handler did not return within its time limit of ${limitMs / 1000} s; raise the function's time limit`,
+  );
+
+export const initTimedOut = (limitMs: number): Fault =>
+  fault(
+    'init',
+    'Sandbox.Timedout',
+    `the handler did not load within ${limitMs / 1000} s; do less work at import time, or raise the function's time limit`,
+  );
+
+export const invalidFunction = (message: string): Fault =>
+  fault('init', 'Runtime.InvalidEntrypoint', message);
+
+export const logFlood = (limitBytes: number): Fault =>
+  fault(
+    'limit',
+    'Function.LogSizeTooLarge',
+    `the handler wrote more than ${formatBytes(limitBytes)} of logs in one call; log less`,
+  );
+
+export const INSTANCE_STOPPED = fault(
+  'crash',
+  'Sandbox.Stopped',
+  'the instance was stopped during the call; repeat the call if that is safe',
+);
+
+export function faultOf(end: ProcessEnd | null): Fault {
+  if (end === null) return INSTANCE_STOPPED;
+  if (end.outOfMemoryAtBytes !== null)
+    return fault(
+      'memory',
+      'Runtime.OutOfMemory',
+      `the handler's process exceeded its memory limit of ${formatBytes(end.outOfMemoryAtBytes)}; use less memory, or raise the function's --memory and the node's --memory-limit`,
+    );
+  if (end.overDisk !== null) return fault('limit', 'Function.DiskLimitExceeded', end.overDisk);
+  const cause = end.signal === null ? `exited with status ${end.exitStatus}` : `was killed by ${end.signal}`;
+  return fault(
+    'crash',
+    'Runtime.ExitError',
+    `the process ${cause} before the handler returned; see its logs`,
+  );
+}

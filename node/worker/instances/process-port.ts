@@ -1,0 +1,41 @@
+/** What `Executor.launchResident` provides. Everything else in this directory is deterministic, given a clock. */
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import type { Collected, LaunchedProcess } from '../exec/executor.ts';
+
+/** The bytes are valid only during the callback. Callbacks may come before the launch resolves, and none after `ended`. */
+export interface ProcessListener {
+  onResponse(bytes: Buffer): void;
+  onOutput(stream: OutputStream, bytes: Buffer): void;
+}
+
+export interface ResidentProcess
+  extends Pick<
+    LaunchedProcess,
+    'pid' | 'cpus' | 'isolation' | 'preparedAtMs' | 'terminate' | 'exited' | 'ended'
+  > {
+  send(frame: Buffer): void;
+  /** Passes all output that the process has written so far to the listener. */
+  drainOutput(): void;
+  /** After `ended`: at least this many of the last bytes sent were never read. */
+  unreadBytes(): number;
+  /** Its process id and those of its descendants. */
+  members(): Promise<readonly number[]>;
+  /** Changes the CPU affinity of all its threads. False if that failed. */
+  pin(cpus: readonly number[]): Promise<boolean>;
+  freeze(): void;
+  thaw(): void;
+  /** Measured when it was last frozen. */
+  memoryBytes(): number;
+  /** Since its start. Null if it is not counted. */
+  usage(): ProgramUsage | null;
+  /** Adds a durable run to the node's counts of cold and warm starts. */
+  countRun(isWarm: boolean): void;
+  /** Prepares the return value of a durable run for its report. Never rejects. */
+  storeValue(value: Uint8Array): Promise<Collected>;
+}
+
+export interface NodeMemory {
+  readonly totalBytes: number;
+  readonly availableBytes: number;
+}

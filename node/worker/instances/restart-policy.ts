@@ -1,0 +1,34 @@
+/** When an instance may start its next process. */
+import { backOff } from '../../lib/back-off.ts';
+import type { Fault } from './faults.ts';
+
+/** This many consecutive processes are replaced at once, so that a bad event does not delay the next call. */
+const FREE_RESTARTS = 2;
+/** Calls wait for this backoff. */
+const AFTER_CRASH = { firstMs: 50, longestMs: 1000 };
+/** Calls fail at once during this backoff. */
+const AFTER_INIT_FAILURE = { firstMs: 100, longestMs: 10_000 };
+
+export class RestartPolicy {
+  /** Why the last process could not load the handler. */
+  initFault: Fault | null = null;
+  #failures = 0;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  /** Whether to replace a process before a call needs one. */
+  get isEager(): boolean {
+    return this.initFault === null && this.#failures <= FREE_RESTARTS;
+  }
+
+  delayMs(nowMs: number): number {
+    return Math.max(0, this.#notBeforeMs - nowMs);
+  }
+
+  recordEnd(hasServed: boolean, initFault: Fault | null, nowMs: number): void {
+    this.#failures = hasServed ? 1 : this.#failures + 1;
+    this.initFault = initFault;
+    this.#notBeforeMs = nowMs;
+    if (initFault !== null) this.#notBeforeMs += backOff(AFTER_INIT_FAILURE, this.#failures - 1);
+    else if (!this.isEager) this.#notBeforeMs += backOff(AFTER_CRASH, this.#failures - FREE_RESTARTS - 1);
+  }
+}

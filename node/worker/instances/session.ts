@@ -1,0 +1,160 @@
+/** Matches the frames and the output of one resident process to its calls. */
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import type { HandlerException } from '../../../protocols/schema/function.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { decodeBody, type HandlerResponse, invalid } from '../../runtimes/protocol.ts';
+import { PROCESS_ID } from '../../runtimes/resident-descriptors.ts';
+import {
+  encodeResidentCall,
+  type Frame,
+  FrameReader,
+  type ResidentCall,
+} from '../../runtimes/resident-protocol.ts';
+import type { Fault } from './faults.ts';
+import type { ProcessListener, ResidentProcess } from './process-port.ts';
+
+/** One call. It ends with `onResponse` or `onLost`, unless it is abandoned. */
+export interface Exchange extends ResidentCall {
+  /** Called just before the call is written. Returns its deadline, in milliseconds since the epoch. */
+  onSend(): number;
+  /** @param isOwn false if the output is from initialization, or may be that of another call */
+  onOutput(stream: OutputStream, bytes: Buffer, isOwn: boolean): void;
+  onResponse(response: HandlerResponse): void;
+  /** The process has ended. `queued` and `unread` both mean that the handler has not seen the event. */
+  onLost(progress: 'queued' | 'unread' | 'read'): void;
+}
+
+interface SessionEvents {
+  onReady(): void;
+  onRetire(): void;
+  /** The process must be killed. */
+  onFault(fault: Fault): void;
+  /** Output that belongs to no particular call. */
+  onOutput(stream: OutputStream, bytes: Buffer): void;
+}
+
+const OK = succeed(undefined);
+
+export class Session implements ProcessListener {
+  /** Calls that got a response. */
+  served = 0;
+  readonly #events: SessionEvents;
+  readonly #reader = new FrameReader();
+  readonly #calls = new Map<string, Exchange>();
+  /** For each call that the process may be executing, even if abandoned: where it ends in the stream of calls. */
+  readonly #offsets = new Map<string, number>();
+  #process: Pick<ResidentProcess, 'send' | 'drainOutput' | 'unreadBytes'> | null = null;
+  #state: 'loading' | 'ready' | 'broken' = 'loading';
+  #isClosed = false;
+  #sentBytes = 0;
+
+  constructor(events: SessionEvents) {
+    this.#events = events;
+  }
+
+  has(id: string): boolean {
+    return this.#calls.has(id);
+  }
+
+  connect(process: ResidentProcess): void {
+    this.#process = process;
+    this.#sendQueued();
+  }
+
+  submit(call: Exchange): void {
+    this.#calls.set(call.id, call);
+    if (this.#isClosed) this.close();
+    else this.#send(call);
+  }
+
+  abandon(call: Exchange): void {
+    this.#calls.delete(call.id);
+  }
+
+  /** Called when the process has ended, or could not start. */
+  close(): void {
+    this.#state = 'broken';
+    this.#isClosed = true;
+    const readBytes = this.#sentBytes - (this.#process?.unreadBytes() ?? 0);
+    for (const [id, call] of this.#calls) {
+      this.#calls.delete(id);
+      const offset = this.#offsets.get(id);
+      call.onLost(offset === undefined ? 'queued' : offset > readBytes ? 'unread' : 'read');
+    }
+  }
+
+  onOutput(stream: OutputStream, bytes: Buffer): void {
+    const isOwn = this.#offsets.size === 1 && this.#calls.size === 1;
+    if (!isOwn) this.#events.onOutput(stream, bytes);
+    for (const call of this.#calls.values()) call.onOutput(stream, bytes, isOwn);
+  }
+
+  onResponse(bytes: Buffer): void {
+    const handled = this.#handleAll(bytes);
+    if (!handled.ok)
+      this.#break('protocol', { type: 'Runtime.ProtocolError', message: handled.error, stack: '' });
+  }
+
+  #handleAll(bytes: Buffer): Outcome<void, string> {
+    const frames = this.#state === 'broken' ? succeed([]) : this.#reader.read(bytes);
+    if (!frames.ok) return frames;
+    for (const frame of frames.value) {
+      if (this.#state === 'broken') break;
+      const handled = this.#state === 'loading' ? this.#handleLoading(frame) : this.#handle(frame);
+      if (!handled.ok) return handled;
+    }
+    return OK;
+  }
+
+  #handleLoading({ id, kind, body }: Frame): Outcome<void, string> {
+    if (id !== PROCESS_ID || (kind !== 'ready' && kind !== 'exception'))
+      return invalid('came before any call');
+    if (kind === 'exception') {
+      const response = decodeBody(kind, body);
+      if (!response.ok) return response;
+      if ('exception' in response.value) this.#break('init', response.value.exception);
+      return OK;
+    }
+    this.#state = 'ready';
+    this.#events.onReady();
+    this.#sendQueued();
+    return OK;
+  }
+
+  #handle({ id, kind, body }: Frame): Outcome<void, string> {
+    const call = this.#calls.get(id);
+    if (kind === 'retire') this.#events.onRetire();
+    else if (kind === 'stdout' || kind === 'stderr') {
+      if (call === undefined) this.#events.onOutput(kind, body);
+      else call.onOutput(kind, body, true);
+    } else {
+      if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
+      const response = decodeBody(kind, body);
+      if (!response.ok) return response;
+      // What the call wrote before its response may still be in the other pipes.
+      this.#process?.drainOutput();
+      this.#offsets.delete(id);
+      this.served++;
+      if (this.#calls.delete(id)) call?.onResponse(response.value);
+    }
+    return OK;
+  }
+
+  #break(failure: Fault['failure'], error: HandlerException): void {
+    this.#state = 'broken';
+    this.#events.onFault({ failure, error });
+  }
+
+  #sendQueued(): void {
+    this.#process?.drainOutput();
+    for (const call of this.#calls.values()) this.#send(call);
+  }
+
+  #send(call: Exchange): void {
+    if (this.#state !== 'ready' || this.#process === null) return;
+    const frame = encodeResidentCall(call, call.onSend());
+    this.#sentBytes += frame.length;
+    this.#offsets.set(call.id, this.#sentBytes);
+    this.#process.send(frame);
+  }
+}

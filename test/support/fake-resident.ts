@@ -1,0 +1,77 @@
+/** A deterministic resident process. Return one from `Executor.launchResident`. */
+import type { Collected, LaunchOrder, ProcessEnd } from '../../node/worker/exec/executor.ts';
+import type { ProcessListener, ResidentProcess } from '../../node/worker/instances/process-port.ts';
+
+const NO_OUTPUT = { bytes: new Uint8Array(), truncated: false };
+
+export class FakeResident implements ResidentProcess {
+  readonly pid = 100;
+  readonly preparedAtMs = 0;
+  readonly isolation = {
+    user: 'nobody',
+    limits: 'none',
+    sandbox: 'none',
+    network: true,
+    pinned: true,
+  } as const;
+  readonly #listener: ProcessListener;
+  readonly #end = Promise.withResolvers<ProcessEnd>();
+  readonly ended = this.#end.promise;
+  cpus: readonly number[];
+  state: 'running' | 'frozen' | 'ended' = 'running';
+  unread = 0;
+  /** Echoes by default. */
+  onCall = (id: string, event: string): void => this.write(id, 'value', event);
+
+  /** It takes calls after `write('-', 'ready')`. */
+  constructor(order: LaunchOrder, listener: ProcessListener, kill: AbortSignal) {
+    this.cpus = order.cpus;
+    this.#listener = listener;
+    const onKill = (): void => this.exit({ exitStatus: 137, signal: 'SIGKILL', killed: true });
+    kill.addEventListener('abort', onKill);
+    if (kill.aborted) onKill();
+  }
+
+  write(id: string, kind: string, body = ''): void {
+    if (this.state === 'running')
+      this.#listener.onResponse(Buffer.from(`${id} ${kind} ${Buffer.byteLength(body)}\n${body}`));
+  }
+
+  exit(end: Partial<ProcessEnd> = {}): void {
+    this.state = 'ended';
+    this.#end.resolve({
+      ...{ exitStatus: 1, signal: null, killed: false, executionTimeNs: 0, usage: null, isGone: true },
+      ...{ stdout: NO_OUTPUT, stderr: NO_OUTPUT, outOfMemoryAtBytes: null, overDisk: null, ...end },
+    });
+  }
+
+  send(frame: Buffer): void {
+    const text = frame.toString();
+    if (this.state === 'ended') this.unread += frame.length;
+    else
+      queueMicrotask(() => this.onCall(text.slice(0, text.indexOf(' ')), text.slice(text.indexOf('\n') + 1)));
+  }
+
+  async pin(cpus: readonly number[]): Promise<boolean> {
+    this.cpus = cpus;
+    return true;
+  }
+
+  freeze(): void {
+    if (this.state === 'running') this.state = 'frozen';
+  }
+
+  thaw(): void {
+    if (this.state === 'frozen') this.state = 'running';
+  }
+
+  drainOutput(): void {}
+  countRun(): void {}
+  unreadBytes = (): number => this.unread;
+  members = async (): Promise<number[]> => [this.pid, this.pid + 1];
+  memoryBytes = (): number => 10 * 1024 ** 2;
+  usage = (): null => null;
+  storeValue = async (value: Uint8Array): Promise<Collected> => ({
+    value: { json: Buffer.from(value).toString() },
+  });
+}
