@@ -1,4 +1,6 @@
 /** Reads what `event-streams.ts` writes: for the command line and the dashboard. Pure. */
+
+import { createParser } from 'eventsource-parser';
 import type { Event } from '../../client/index.ts';
 
 /** Above any piece that a node sends; what is no node may send for ever. */
@@ -15,25 +17,31 @@ export class NoEventsError extends Error {
   override readonly name = 'NoEventsError';
 }
 
-/** What lies between empty lines (HTML, section 9.2.6), as far as a node makes use of it. @throws NoEventsError */
+/** @throws NoEventsError */
 export async function* readEventPieces(stream: AsyncIterable<Uint8Array>): AsyncGenerator<EventPiece> {
   const decoder = new TextDecoder();
-  let text = '';
+  const blocks: { id: string | null; data: string | null }[] = [];
+  // Counted here because the parser discards invalid lines of any length without an error.
+  let unparsedBytes = 0;
+  const parser = createParser({
+    onId: (id) => blocks.push({ id, data: null }),
+    onEvent({ id = null, data }) {
+      // `onId` has just reported the same block.
+      if (id !== null) blocks.pop();
+      blocks.push({ id, data });
+    },
+  });
   for await (const bytes of stream) {
-    const pieces = (text + decoder.decode(bytes, { stream: true })).split('\n\n');
-    text = pieces.pop() ?? '';
-    if (text.length > MAX_PIECE) throw new NoEventsError('a piece has no end');
-    for (const piece of pieces) {
-      const id = fieldOf(piece, 'id');
-      // It goes back in a header.
-      if (id !== null && !/^\d{1,15}$/.test(id)) throw new NoEventsError('an id is none');
-      yield { id, data: parse(fieldOf(piece, 'data')) };
+    parser.feed(decoder.decode(bytes, { stream: true }));
+    unparsedBytes = blocks.length === 0 ? unparsedBytes + bytes.length : 0;
+    if (unparsedBytes > MAX_PIECE) throw new NoEventsError(`an event is longer than ${MAX_PIECE} bytes`);
+    for (const { id, data } of blocks.splice(0)) {
+      // The id is sent back in a header.
+      if (id !== null && !/^\d{1,15}$/.test(id)) throw new NoEventsError('an event id is not a number');
+      yield { id, data: parse(data) };
     }
   }
 }
-
-const fieldOf = (piece: string, name: string): string | null =>
-  new RegExp(`^${name}: (.*)$`, 'm').exec(piece)?.[1] ?? null;
 
 function parse(data: string | null): Event | null {
   try {

@@ -1,5 +1,6 @@
 /** What real daemons tell of events, to tests that resume where they like. */
 import assert from 'node:assert/strict';
+import { createParser } from 'eventsource-parser';
 import type { Event } from '../../client/index.ts';
 import type { DaemonProcess } from './daemon-process.ts';
 
@@ -14,12 +15,9 @@ export async function follow(
   const { body } = await node.fetch('/events', { headers, signal: hangUp.signal });
   assert.ok(body);
   const events: Event[] = [];
-  let text = '';
+  const parser = createParser({ onEvent: ({ data }) => events.push(JSON.parse(data)) });
   for await (const piece of body.pipeThrough(new TextDecoderStream())) {
-    text += piece;
-    const lines = text.split('\n');
-    text = lines.pop() ?? '';
-    for (const line of lines) if (line.startsWith('data: ')) events.push(JSON.parse(line.slice(6)));
+    parser.feed(piece);
     const last = events.findIndex(isLast);
     if (last === -1) continue;
     hangUp.abort();

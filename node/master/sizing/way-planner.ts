@@ -24,7 +24,7 @@ import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { DriftView } from '../../../protocols/schema/views.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import { TtlCache } from '../../lib/ttl-cache.ts';
+import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { LEAST_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
 import type { Tables } from '../../state/tables.ts';
@@ -100,7 +100,7 @@ export class WayPlanner {
 
   constructor(dependencies: WayPlannerDependencies) {
     this.#deps = dependencies;
-    this.#forecasts = new TtlCache({ freshMs: FRESH_MS }, dependencies.clock);
+    this.#forecasts = ttlCache(FRESH_MS, dependencies.clock);
     const { scheduler } = dependencies;
     this.#outlook = new ClusterCapacity({ ...dependencies, domains: () => scheduler.domains() });
   }
@@ -199,17 +199,19 @@ export class WayPlanner {
     const times = tables.runTimes(task.id).reduce((sum, series) => sum + series.times.length, 0);
     const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
     const question = [task.id, command, inputSize, ways, wayBytes, known];
-    return this.#forecasts.of(JSON.stringify(question), () => {
-      const evidence = evidenceOf(profiles, runTimesOf(tables, task, command), clock.nowMs());
-      this.#notice(task, evidence);
-      const predict = (curves: Evidence['curves']) =>
-        predictor.predict(curves, inputSize, { ways, wayBytes });
-      const prediction = predict(evidence.curves);
-      const seeing = evidence.curves.filter(seesCache);
-      if (seeing.length === 0) return { evidence, prediction, seen: null, known: null };
-      const seen = seeing.length === evidence.curves.length ? prediction : predict(seeing);
-      const waiting = waitingShare(seeing, inputSize, { ways, wayBytes });
-      return { evidence, prediction, seen, known: { believed: seen, waiting } };
+    return this.#forecasts.memo(JSON.stringify(question), {
+      context: () => {
+        const evidence = evidenceOf(profiles, runTimesOf(tables, task, command), clock.nowMs());
+        this.#notice(task, evidence);
+        const predict = (curves: Evidence['curves']) =>
+          predictor.predict(curves, inputSize, { ways, wayBytes });
+        const prediction = predict(evidence.curves);
+        const seeing = evidence.curves.filter(seesCache);
+        if (seeing.length === 0) return { evidence, prediction, seen: null, known: null };
+        const seen = seeing.length === evidence.curves.length ? prediction : predict(seeing);
+        const waiting = waitingShare(seeing, inputSize, { ways, wayBytes });
+        return { evidence, prediction, seen, known: { believed: seen, waiting } };
+      },
     });
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { createHmac } from 'node:crypto';
+import pMap from 'p-map';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
@@ -100,17 +101,14 @@ export class WebhookSender {
   async #serve(webhook: Webhook, pending: readonly PendingEvent[]): Promise<void> {
     this.#busy.add(webhook.id);
     const nowMs = this.#deps.clock.monotonicMs();
-    const due = pending
-      .filter(({ runId }) => (this.#tried.get(`${webhook.id} ${runId}`)?.againAtMs ?? nowMs) <= nowMs)
-      .values();
-    const takeTurns = async (): Promise<void> => {
-      for (const event of due) {
-        if (this.#stop === null || this.#throttle.isPaused(webhook.id)) return;
-        await this.#tell(webhook.id, event);
-      }
+    const due = pending.filter(
+      ({ runId }) => (this.#tried.get(`${webhook.id} ${runId}`)?.againAtMs ?? nowMs) <= nowMs,
+    );
+    const deliver = async (event: PendingEvent): Promise<void> => {
+      if (this.#stop !== null && !this.#throttle.isPaused(webhook.id)) await this.#tell(webhook.id, event);
     };
     try {
-      await Promise.all(Array.from({ length: AT_ONCE }, takeTurns));
+      await pMap(due, deliver, { concurrency: AT_ONCE });
     } catch (error) {
       this.#deps.logger.error(
         { err: error, webhook: webhook.name, tenant: webhook.tenant },

@@ -1,13 +1,13 @@
 /** The real adapter of the process port: Linux processes. */
 import { realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import pMap from 'p-map';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { NativeLauncher } from '../../launcher/native-launcher.ts';
-import { atATime } from '../../lib/map-limit.ts';
 import { Mutex } from '../../lib/mutex.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import { TtlCache } from '../../lib/ttl-cache.ts';
+import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { readMemoryBytes } from '../../os/procfs.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
 import { readAccounts } from '../isolation/accounts.ts';
@@ -97,7 +97,7 @@ export class ProcessExecutor implements Executor {
     this.#deps = dependencies;
     this.#pipes = new PipePool(join(options.directory, '.pipes'));
     this.#leftovers = new CleanupRetry(dependencies);
-    this.#found = new TtlCache({ freshMs: FOUND_MS }, dependencies.clock);
+    this.#found = ttlCache(FOUND_MS, dependencies.clock);
     if (dependencies.native == null) return;
     const start = this.#warmUp.bind(this);
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
@@ -166,7 +166,7 @@ export class ProcessExecutor implements Executor {
       unpacking: new Mutex(),
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
-      findProgram: (name) => this.#found.of(name, () => resolveProgram(name, searchPath, '/')),
+      findProgram: (name) => this.#found.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
     };
     for (const note of isolator.notes) logger.warn({}, note);
     logger.info({ isolation: isolator.describe(null) }, 'programs are isolated');
@@ -272,12 +272,18 @@ export class ProcessExecutor implements Executor {
     if (root === null) return 0;
     const left = await findLeftovers(root);
     // There may be thousands, and each takes a look at all processes and a process to remove it.
-    await atATime(SWEEPS_AT_A_TIME, left, async (marks) => {
-      const { runId, attempt } = marks;
-      logger.info({ runId, attempt }, 'run left by a crash is swept');
-      await killAttempt(marks, this.#deps);
+    await pMap(
+      left,
+      async (marks) => {
+        const { runId, attempt } = marks;
+        logger.info({ runId, attempt }, 'run left by a crash is swept');
+        await killAttempt(marks, this.#deps);
+      },
+      { concurrency: SWEEPS_AT_A_TIME },
+    );
+    await pMap(left, ({ directory: each }) => this.#leftovers.remove(each), {
+      concurrency: SWEEPS_AT_A_TIME,
     });
-    await atATime(SWEEPS_AT_A_TIME, left, ({ directory: each }) => this.#leftovers.remove(each));
     await clearSecrets(root);
     return left.length;
   }

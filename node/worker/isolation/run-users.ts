@@ -2,8 +2,9 @@
  * The users of this node's runs. Where each has its own, what a run leaves under it is swept before another gets it; and
  * what can't be swept is tried again, less and less often, and told meanwhile.
  */
+
+import pMap from 'p-map';
 import { backOff } from '../../lib/back-off.ts';
-import { atATime } from '../../lib/map-limit.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { LentUser, RunUser } from './types.ts';
 import { type Orphan, UidClaims } from './uid-claims.ts';
@@ -185,9 +186,11 @@ export class OwnUsers implements RunUsers {
 
   #tryAgain(): Promise<void> {
     const stuck = [...this.#stuck.values()];
-    this.#trying ??= atATime(RETRIES_AT_A_TIME, stuck, (orphan) => this.#release(orphan)).finally(() => {
-      this.#trying = null;
-    });
+    this.#trying ??= pMap(stuck, (orphan) => this.#release(orphan), { concurrency: RETRIES_AT_A_TIME })
+      .then(() => undefined)
+      .finally(() => {
+        this.#trying = null;
+      });
     return this.#trying;
   }
 

@@ -1,6 +1,6 @@
 /** What runs without a sandbox may leave where everybody on the machine may write. */
 import { access, readFile } from 'node:fs/promises';
-import { atATime } from '../../lib/map-limit.ts';
+import pMap from 'p-map';
 import { Mutex } from '../../lib/mutex.ts';
 import { actAs, type Ids } from '../exec/act-as.ts';
 import { findOwners } from '../quota/disk-usage.ts';
@@ -45,16 +45,24 @@ export class SharedPlaces {
     let left = await this.#ofWhom(users);
     const places = await this.#present();
     for (const opened of [false, true]) {
-      await atATime(USERS_AT_A_TIME, left, async (user) => {
-        if (opened) await open(user, places);
-        await remove(user, places);
-      });
+      await pMap(
+        left,
+        async (user) => {
+          if (opened) await open(user, places);
+          await remove(user, places);
+        },
+        { concurrency: USERS_AT_A_TIME },
+      );
       left = left.length === 0 ? left : await this.#ofWhom(left);
     }
     const stuck = new Set(left.map(({ uid }) => uid));
-    await atATime(USERS_AT_A_TIME, users, async (user) => {
-      if (!(await removeIpc(user))) stuck.add(user.uid);
-    });
+    await pMap(
+      users,
+      async (user) => {
+        if (!(await removeIpc(user))) stuck.add(user.uid);
+      },
+      { concurrency: USERS_AT_A_TIME },
+    );
     return stuck;
   }
 

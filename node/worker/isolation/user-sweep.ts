@@ -3,7 +3,7 @@
  * directories that everybody may write.
  */
 
-import { atATime } from '../../lib/map-limit.ts';
+import pMap from 'p-map';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import { killUser } from '../exec/reaper.ts';
 import { removeTree } from '../workspace/remove-tree.ts';
@@ -25,13 +25,17 @@ export function userSweep(dependencies: { readonly clock: Clock; readonly logger
   /** Those for whom `task` succeeds. */
   const each = async (orphans: readonly Orphan[], task: (orphan: Orphan) => Promise<boolean>) => {
     const done = new Set<Orphan>();
-    await atATime(AT_A_TIME, orphans, async (orphan) => {
-      try {
-        if (await task(orphan)) done.add(orphan);
-      } catch (err) {
-        logger.warn({ err, ...orphan }, 'files of a run can not be removed');
-      }
-    });
+    await pMap(
+      orphans,
+      async (orphan) => {
+        try {
+          if (await task(orphan)) done.add(orphan);
+        } catch (err) {
+          logger.warn({ err, ...orphan }, 'files of a run can not be removed');
+        }
+      },
+      { concurrency: AT_A_TIME },
+    );
     return orphans.filter((orphan) => done.has(orphan));
   };
   return async (orphans, shared) => {

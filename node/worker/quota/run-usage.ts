@@ -1,7 +1,7 @@
 /** What runs keep on disk and write to it, put together from their directories, processes, groups and users. */
 import { statSync } from 'node:fs';
 import { setImmediate as breathe } from 'node:timers/promises';
-import { atATime } from '../../lib/map-limit.ts';
+import pMap from 'p-map';
 import { orNull } from '../../lib/or-null.ts';
 import { listProcesses, readOwner, readWrittenBytes } from '../../os/procfs.ts';
 import { SHARED_DIRECTORIES } from '../isolation/shared-places.ts';
@@ -61,9 +61,13 @@ export class RunCensus {
     onCounted: (name: string, usage: RunUsage | null) => void,
   ): Promise<void> {
     const members = await findMembers(runs);
-    await atATime(LANES, runs, async (run) => {
-      onCounted(run.name, await this.#count(root, run, members.get(run.name) ?? []));
-    });
+    await pMap(
+      runs,
+      async (run) => {
+        onCounted(run.name, await this.#count(root, run, members.get(run.name) ?? []));
+      },
+      { concurrency: LANES },
+    );
   }
 
   async #count(root: string, run: MeasuredRun, pids: readonly number[]): Promise<RunUsage | null> {

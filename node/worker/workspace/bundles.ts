@@ -4,10 +4,10 @@
  */
 import { cp, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import pMap from 'p-map';
 import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleLease, BundleSource } from '../../bundle/types.ts';
-import { atATime } from '../../lib/map-limit.ts';
 import {
   invalidRun,
   type LaunchFailure,
@@ -131,8 +131,12 @@ async function linkCode(
     await makeDirectory(join(cwd, name), owner);
     if (!outputs.has(name)) for (const child of await readdir(source)) pending.push(join(name, child));
   }
-  await atATime(LINKS_AT_A_TIME, links, async (name) => {
-    if (!kill.aborted) await makeLink(join(plan.codeDirectory, name), join(cwd, name), owner);
-  });
+  await pMap(
+    links,
+    async (name) => {
+      if (!kill.aborted) await makeLink(join(plan.codeDirectory, name), join(cwd, name), owner);
+    },
+    { concurrency: LINKS_AT_A_TIME },
+  );
   exempt(plan, pending.length);
 }
