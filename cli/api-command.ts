@@ -184,21 +184,25 @@ export interface UrgencyFlags extends NeedsFlags {
   readonly spread?: true;
 }
 
-export const withUrgencyOptions = (command: Command): Command =>
+/** The run options that schedules and triggers take too. */
+export const withRecurringOptions = (command: Command): Command =>
   withNeedsOptions(command)
     .option('--time-limit <time>', 'end its program after so long, such as 10m')
     .option('--priority <n>', 'of the runs of a tenant those with a higher one start first (default: 0)')
-    .option('--start-by <when>', "don't start it later: after a time such as 10m, or at 2025-01-31T12:00:00Z")
-    .option('--finish-by <when>', 'end it then at the latest')
-    .option('--after <runs>', 'start it once these runs (ID,ID) have succeeded; cancel it if one fails')
-    .option('--after-any-end', 'start it then however they ended')
-    .option('--after-outputs', 'stage the output files of those runs in ./after/0, ./after/1, …')
     .option('--retries <n>', 'carry it out again, at most so often, when its program fails (default: 0)')
     .option('--backoff <time>', 'wait so long before the first retry, twice as long each time (default: 1s)')
     .option('--retry-on <statuses>', 'only after these exit statuses, or timeout: 75,timeout')
     .option('--requires <labels...>', 'only on nodes that were started with these labels, such as gpu=a100')
     .option('--prefers <labels...>', 'rather on nodes with these labels, if one has room')
     .option('--spread', 'rather on a node with few other such runs of the function');
+
+export const withUrgencyOptions = (command: Command): Command =>
+  withRecurringOptions(command)
+    .option('--start-by <when>', "don't start it later: after a time such as 10m, or at 2025-01-31T12:00:00Z")
+    .option('--finish-by <when>', 'end it then at the latest')
+    .option('--after <runs>', 'start it once these runs (ID,ID) have succeeded; cancel it if one fails')
+    .option('--after-any-end', 'start it then however they ended')
+    .option('--after-outputs', 'stage the output files of those runs in ./after/0, ./after/1, …');
 
 /** As the fields of a request. */
 export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({

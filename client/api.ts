@@ -42,16 +42,34 @@ export type ArrayRequest = {
   secrets?: { [key: string]: string } | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
-  /** Of the runs of one tenant those with a higher one start first. */
+  /** Among a tenant's runs, higher priorities start first. */
   priority?: number | undefined;
-  /** If it has not started by then it is not started any more, and has timed out. */
+  /** The run times out if it has not started by this time. */
   start_by?: number | string | undefined;
-  /** Its program is ended then at the latest, and has timed out. */
+  /** The run is stopped and times out if it has not finished by this time. */
   finish_by?: number | string | undefined;
-  /** Run that has to be over before this one starts, or several. */
+  /** One or more runs that must finish before this run starts. */
   after?: string | Array<string> | undefined;
-  /** Start it also when such a run did not succeed; else it is cancelled then. */
+  /** Start even if an `after` run did not succeed. Default: cancel this run. */
   after_any_end?: boolean | undefined;
+  /** Maximum number of retries after the program fails. Default: 0. */
+  retries?: number | undefined;
+  /** Delay before the first retry, doubled for each further one. Default: 1. */
+  backoff_seconds?: number | undefined;
+  /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
+  retry_on?: Array<number | "timeout"> | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** CPUs that are kept for it. */
+  cpus?: number | undefined;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires?: Array<string> | undefined;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers?: Array<string> | undefined;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread?: boolean | undefined;
+  /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
+  race?: boolean | undefined;
   /** Stage the output files of the `after` runs in after/0, after/1 and so on. */
   after_outputs?: boolean | undefined;
   /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
@@ -70,24 +88,6 @@ export type ArrayRequest = {
   }> | undefined;
   /** Files or directories to collect from the working directory after the run. */
   outputs?: Array<string> | undefined;
-  /** So often it is carried out again after its program failed; 0 when absent. */
-  retries?: number | undefined;
-  /** Before the first retry, 1 when absent; twice as long before each that follows. */
-  backoff_seconds?: number | undefined;
-  /** Exit statuses after which it is, and `timeout`; when absent all but 0, and no time-out. */
-  retry_on?: Array<number | "timeout"> | undefined;
-  /** Labels that its node has to have (`fsched start --label`). */
-  requires?: Array<string> | undefined;
-  /** Of the nodes with room it goes to one with most of these labels; it does not wait for one. */
-  prefers?: Array<string> | undefined;
-  /** Of the nodes with room it goes to one with the fewest runs of its task that are spread, too. */
-  spread?: boolean | undefined;
-  /** Whether it may be carried out a second time, on another node, when it takes much longer than such runs do: whichever ends first with success gives the result, and the other is ended. For programs that may run twice. Not when absent. */
-  race?: boolean | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
-  memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
-  cpus?: number | undefined;
   /** One item for each of these numbers. Give either this or `items`. */
   range?: {
     first: number;
@@ -410,7 +410,7 @@ export type Deployment = {
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs. */
   cpus: number;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
@@ -1313,19 +1313,21 @@ export type Run = {
   secrets: Array<string>;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant: string;
-  /** Of the runs of one tenant those with a higher one start first. */
+  /** Among a tenant's runs, higher priorities start first. */
   priority: number;
+  /** The run times out if it has not started by this time. */
   start_by: string | null;
+  /** The run is stopped and times out if it has not finished by this time. */
   finish_by: string | null;
-  /** Labels that its node has to have. */
-  requires: Array<string>;
-  /** Labels that it would rather have its node have. */
-  prefers: Array<string>;
-  /** Whether it would rather be apart from others of its task. */
-  spread: boolean;
   memory_bytes: number | null;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs. */
   cpus: number;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires: Array<string>;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers: Array<string>;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread: boolean;
   /** Attempts whose program failed and was tried again. */
   retried: number;
   attempts: number;
@@ -1398,19 +1400,21 @@ export type RunDetail = {
   secrets: Array<string>;
   /** Name of a tenant; `acme.web` is a part of `acme`. */
   tenant: string;
-  /** Of the runs of one tenant those with a higher one start first. */
+  /** Among a tenant's runs, higher priorities start first. */
   priority: number;
+  /** The run times out if it has not started by this time. */
   start_by: string | null;
+  /** The run is stopped and times out if it has not finished by this time. */
   finish_by: string | null;
-  /** Labels that its node has to have. */
-  requires: Array<string>;
-  /** Labels that it would rather have its node have. */
-  prefers: Array<string>;
-  /** Whether it would rather be apart from others of its task. */
-  spread: boolean;
   memory_bytes: number | null;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs. */
   cpus: number;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires: Array<string>;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers: Array<string>;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread: boolean;
   /** Attempts whose program failed and was tried again. */
   retried: number;
   attempts: number;
@@ -1518,7 +1522,7 @@ export type RunRequest = {
   max_slowdown?: number | undefined;
   /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
   secrets?: { [key: string]: string } | undefined;
-  /** Whether it may be carried out a second time, on another node, when it takes much longer than such runs do: whichever ends first with success gives the result, and the other is ended. For programs that may run twice. Not when absent. */
+  /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
   /** Whether to run it also where nothing is known of the cache that it needs: with an equal share, as /submit does. Else nothing is run then. */
   unmeasured?: boolean | undefined;
@@ -1533,6 +1537,26 @@ export type Schedule = {
   /** IANA time zone in which the expression is meant. */
   timezone: string;
   max_slowdown: number | null;
+  /** The options of its runs. Absent if none are set. */
+  options?: {
+    priority?: number | undefined;
+    retry?: {
+      times: number;
+      backoff_ms: number;
+      exits: Array<number> | null;
+      timeouts: boolean;
+    } | undefined;
+    needs?: {
+      /** Memory that is kept for it, bytes. It may use no more. */
+      memory_bytes?: number | undefined;
+      /** CPUs that are kept for it. */
+      cpus?: number | undefined;
+    } | undefined;
+    requires?: Array<string> | undefined;
+    prefers?: Array<string> | undefined;
+    spread?: true | undefined;
+    race?: true | undefined;
+  } | undefined;
   /** What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute. */
   missed: "skip" | "once" | "all";
   /** Whether a run is made while the last one of the schedule is not over. */
@@ -1585,6 +1609,26 @@ export type ScheduleRequest = {
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
+  /** Among a tenant's runs, higher priorities start first. */
+  priority?: number | undefined;
+  /** Maximum number of retries after the program fails. Default: 0. */
+  retries?: number | undefined;
+  /** Delay before the first retry, doubled for each further one. Default: 1. */
+  backoff_seconds?: number | undefined;
+  /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
+  retry_on?: Array<number | "timeout"> | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** CPUs that are kept for it. */
+  cpus?: number | undefined;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires?: Array<string> | undefined;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers?: Array<string> | undefined;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread?: boolean | undefined;
+  /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
+  race?: boolean | undefined;
   /** What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute. */
   missed?: "skip" | "once" | "all" | undefined;
   /** Whether a run is made while the last one of the schedule is not over. */
@@ -1607,16 +1651,34 @@ export type Submission = {
   secrets?: { [key: string]: string } | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
-  /** Of the runs of one tenant those with a higher one start first. */
+  /** Among a tenant's runs, higher priorities start first. */
   priority?: number | undefined;
-  /** If it has not started by then it is not started any more, and has timed out. */
+  /** The run times out if it has not started by this time. */
   start_by?: number | string | undefined;
-  /** Its program is ended then at the latest, and has timed out. */
+  /** The run is stopped and times out if it has not finished by this time. */
   finish_by?: number | string | undefined;
-  /** Run that has to be over before this one starts, or several. */
+  /** One or more runs that must finish before this run starts. */
   after?: string | Array<string> | undefined;
-  /** Start it also when such a run did not succeed; else it is cancelled then. */
+  /** Start even if an `after` run did not succeed. Default: cancel this run. */
   after_any_end?: boolean | undefined;
+  /** Maximum number of retries after the program fails. Default: 0. */
+  retries?: number | undefined;
+  /** Delay before the first retry, doubled for each further one. Default: 1. */
+  backoff_seconds?: number | undefined;
+  /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
+  retry_on?: Array<number | "timeout"> | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** CPUs that are kept for it. */
+  cpus?: number | undefined;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires?: Array<string> | undefined;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers?: Array<string> | undefined;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread?: boolean | undefined;
+  /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
+  race?: boolean | undefined;
   /** Stage the output files of the `after` runs in after/0, after/1 and so on. */
   after_outputs?: boolean | undefined;
   /** Files to stage in the working directory: uploads from POST /files, or outputs of a run that has finished or is listed in `after`. */
@@ -1635,24 +1697,6 @@ export type Submission = {
   }> | undefined;
   /** Files or directories to collect from the working directory after the run. */
   outputs?: Array<string> | undefined;
-  /** So often it is carried out again after its program failed; 0 when absent. */
-  retries?: number | undefined;
-  /** Before the first retry, 1 when absent; twice as long before each that follows. */
-  backoff_seconds?: number | undefined;
-  /** Exit statuses after which it is, and `timeout`; when absent all but 0, and no time-out. */
-  retry_on?: Array<number | "timeout"> | undefined;
-  /** Labels that its node has to have (`fsched start --label`). */
-  requires?: Array<string> | undefined;
-  /** Of the nodes with room it goes to one with most of these labels; it does not wait for one. */
-  prefers?: Array<string> | undefined;
-  /** Of the nodes with room it goes to one with the fewest runs of its task that are spread, too. */
-  spread?: boolean | undefined;
-  /** Whether it may be carried out a second time, on another node, when it takes much longer than such runs do: whichever ends first with success gives the result, and the other is ended. For programs that may run twice. Not when absent. */
-  race?: boolean | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
-  memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
-  cpus?: number | undefined;
 };
 
 export type Task = {
@@ -1678,7 +1722,7 @@ export type Task = {
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs. */
   cpus: number;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
@@ -1743,7 +1787,7 @@ export type TaskDetail = {
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs. */
   cpus: number;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {

@@ -3,12 +3,15 @@ import type { Schedule, ScheduleRequest } from '../../client/index.ts';
 import { Missed, Overlap } from '../../protocols/schema/schedule.ts';
 import {
   type ApiFlags,
-  durationSeconds,
   flagOf,
   makeClient,
   maxSlowdownOption,
+  raceOption,
+  type UrgencyFlags,
+  urgencyOf,
   wholeNumber,
   withApiOptions,
+  withRecurringOptions,
   withStaleOption,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
@@ -30,13 +33,13 @@ export function registerSchedule(program: Command): void {
   const schedule = withStaleOption(withApiOptions(program.command('schedule')))
     .description('functions that are run by the clock: add, list, show, pause, resume, delete')
     .action((flags: ApiFlags) => list(flags));
-  withApiOptions(schedule.command('add <name> <function>'))
+  withRecurringOptions(withApiOptions(schedule.command('add <name> <function>')))
     .description('have a function run at the times of a cron expression')
     .requiredOption('--cron <cron>', "when, such as '*/5 * * * *'")
     .option('--timezone <zone>', 'in which that is meant, such as Europe/Berlin (default: UTC)')
     .option('--input-size <n>', 'input size of its runs')
     .option('--parameters <json>', 'parameters of its runs, as for submit')
-    .option('--time-limit <time>', "time limit of its runs, such as 10m (default: the function's)")
+    .addOption(raceOption())
     .addOption(maxSlowdownOption())
     .addOption(
       new Option('--missed <which>', 'missed times that are made up for (default: once)').choices(
@@ -67,12 +70,12 @@ export function registerSchedule(program: Command): void {
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
-interface AddFlags extends ApiFlags {
+interface AddFlags extends ApiFlags, UrgencyFlags {
   readonly cron: string;
   readonly timezone?: string;
   readonly inputSize?: string;
   readonly parameters?: string;
-  readonly timeLimit?: string;
+  readonly race?: true;
   readonly maxSlowdown?: number;
   readonly missed?: ScheduleRequest['missed'];
   readonly overlap?: ScheduleRequest['overlap'];
@@ -83,11 +86,12 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
   if (inputSize !== undefined && parameters !== undefined)
     throw new CliError(EXIT.USAGE, '--input-size: write it into the parameters, as {"input_size": 1000}');
   const request: ScheduleRequest = {
+    ...urgencyOf(flags),
     name,
     function_name: functionName,
     cron,
     timezone,
-    time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
+    race: flags.race,
     max_slowdown: maxSlowdown,
     missed,
     overlap,
@@ -138,6 +142,7 @@ function describe(schedule: Schedule): readonly string[] {
     ...(schedule.time_limit_seconds === undefined
       ? []
       : [['time limit', `${schedule.time_limit_seconds} s`] as const]),
+    ...(schedule.options ? [['run options', JSON.stringify(schedule.options)] as const] : []),
     ['missed', schedule.missed],
     ['overlap', schedule.overlap],
     ['next', nextOf(schedule)],

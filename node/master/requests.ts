@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream';
 import type { Needs } from '../../protocols/schema/fields.ts';
 import type { FunctionSettings } from '../../protocols/schema/function.ts';
 import type { RunSpec } from '../../protocols/schema/run.ts';
+import type { RunOptions } from '../../protocols/schema/run-options.ts';
 import type { Schedule } from '../../protocols/schema/schedule.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
@@ -53,13 +54,11 @@ export interface ExecuteRequest extends Omit<CallRequest, 'after'> {
   readonly traceparent?: TraceParent;
 }
 
-export interface RunRequest extends ExecuteRequest {
+export interface RunRequest extends ExecuteRequest, Pick<RunOptions, 'race'> {
   /** In the order of their names. */
   readonly secrets: readonly Secret[];
   /** How much slower than with the full cache it may be, 1 or more; null: the default. */
   readonly maxSlowdown: number | null;
-  /** As of `Urgency`. */
-  readonly race?: true;
   /** Whether to run it with an equal share of a cache where nothing is known of what it needs. @default false */
   readonly unmeasured?: boolean;
 }
@@ -71,23 +70,8 @@ export interface BenchmarkRequest extends ExecuteRequest {
   readonly executions: number | null;
 }
 
-/** When and where it is to be carried out, and whether again, as its run keeps it. */
-export type Urgency = Pick<
-  RunSpec,
-  | 'priority'
-  | 'startByMs'
-  | 'finishByMs'
-  | 'after'
-  | 'retry'
-  | 'requires'
-  | 'prefers'
-  | 'spread'
-  | 'race'
-  | 'needs'
->;
-
 export interface SubmitRequest
-  extends Urgency,
+  extends RunOptions,
     Pick<RunSpec, 'traceparent'>,
     Pick<CallRequest, 'inputs' | 'outputs'> {
   /** Reject a plain program, which has no return value. */

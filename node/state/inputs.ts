@@ -4,7 +4,6 @@
  * first stays. Pure.
  */
 import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 
@@ -31,9 +30,6 @@ export function dropInputs(run: Run): Run {
 type After = NonNullable<RunSpec['after']>;
 
 const dropOthers = (after: After): After => (after.others ? { ...after, others: [] } : after);
-
-export const isAfter = (spec: RunSpec, after: After | undefined): boolean =>
-  isDeepStrictEqual(spec.after, after) || isDeepStrictEqual(spec.after, after && dropOthers(after));
 
 export function hasParameters(spec: RunSpec, parameters: string | null): boolean {
   const { droppedParameters: dropped } = spec;

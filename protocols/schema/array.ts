@@ -18,6 +18,7 @@ import {
 } from './fields.ts';
 import { MAX_RUN_FILES, ParentOutput, RunPath } from './files.ts';
 import { RunChoice, RunSpec, TERMINAL_STATES } from './run.ts';
+import { RunOptions } from './run-options.ts';
 import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
@@ -37,37 +38,13 @@ export const ArrayId = id('array');
 const Parameters = Type.String({ maxLength: MAX_PARAMETERS_BYTES });
 const Position = whole({ maximum: MAX_ARRAY_ITEMS });
 const Key = RunSpec.properties.idempotencyKey;
-const {
-  priority,
-  startByMs,
-  finishByMs,
-  after,
-  retry,
-  requires,
-  prefers,
-  spread,
-  race,
-  needs,
-  outputs,
-  traceparent,
-} = RunSpec.properties;
+const { outputs, traceparent } = RunSpec.properties;
 
 /** The options that all runs of an array share. */
 const RunTemplate = Type.Object({
-  ...{
-    priority,
-    startByMs,
-    finishByMs,
-    after,
-    retry,
-    requires,
-    prefers,
-    spread,
-    race,
-    needs,
-    outputs,
-    traceparent,
-  },
+  ...RunOptions.properties,
+  outputs,
+  traceparent,
   inputs: Type.Optional(
     listOf(Type.Union([Type.Object({ name: RunPath, sha256: Sha256 }), ParentOutput]), MAX_RUN_FILES),
   ),

@@ -18,6 +18,8 @@ export const FEATURES = {
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
   runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
   instances: { level: 3, title: 'resident instances and direct invocations' },
+  runOptions: { level: 3, title: 'run options on schedules' },
+  triggers: { level: 3, title: 'queue triggers' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

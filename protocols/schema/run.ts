@@ -18,9 +18,7 @@ import {
   MAX_PARAMETERS_BYTES,
   MAX_WAYS,
   moment,
-  Needs,
   NodeId,
-  NodeLabels,
   name,
   nullable,
   oneOf,
@@ -37,6 +35,7 @@ import {
 } from './fields.ts';
 import { BlobRef, MAX_RUN_FILES, OutputPaths, RunFile, RunInput } from './files.ts';
 import { BuildStep, HandlerException } from './function.ts';
+import { RunOptions } from './run-options.ts';
 import { SealedSecrets } from './secret.ts';
 import { Measure } from './task.ts';
 import { TenantName } from './tenant.ts';
@@ -263,42 +262,8 @@ export const RunChoice = Type.Object(
 );
 export type RunChoice = Value<typeof RunChoice>;
 
-export const MOST_URGENT = 100;
-export const Priority = Type.Integer({
-  minimum: -MOST_URGENT,
-  maximum: MOST_URGENT,
-  description: 'Of the runs of one tenant those with a higher one start first.',
-  'x-expected': `a whole number from -${MOST_URGENT} to ${MOST_URGENT}`,
-});
-
-export const MAX_RETRIES = 20;
-const DAY_MS = 86_400_000;
-
-export const Retry = Type.Object({
-  /** At most so often. */
-  times: whole({ minimum: 1, maximum: MAX_RETRIES }),
-  /** Before the first of them; twice as long before each that follows. */
-  backoffMs: whole({ maximum: DAY_MS }),
-  /** Exit statuses after which it is; null: all but 0. */
-  exits: nullable(listOf(whole({ maximum: 255 }), 64)),
-  timeouts: Type.Boolean({ description: 'Also after its time limit.' }),
-});
-/** Whether, and when, a run whose program failed is carried out again. */
-export type Retry = Value<typeof Retry>;
-
-/** A run comes after no more than so many. */
-export const MAX_AFTER = 1000;
-
-export const After = Type.Object({
-  runId: RunId,
-  /** Whether they have to succeed; if one doesn't, this one is not started. */
-  succeeded: Type.Boolean(),
-  /** Beside `runId`. Absent: none. Empty: there were some, and the run is over. */
-  others: Type.Optional(listOf(RunId, MAX_AFTER - 1)),
-});
-
 /** Ids of all that have to be over first. */
-export const runsBefore = (after: Value<typeof After> | undefined): readonly string[] =>
+export const runsBefore = (after: RunOptions['after']): readonly string[] =>
   after === undefined ? [] : [after.runId, ...(after.others ?? [])];
 
 /** Of a second attempt at another run, which that is. */
@@ -338,26 +303,10 @@ export const RunSpec = Type.Object({
   timeLimitMs: TimeLimitMs,
   /** Absent: the default one, as in older versions. */
   tenant: Type.Optional(TenantName),
-  /** Absent: 0. */
-  priority: Type.Optional(Priority),
-  /** Who hasn't started by then doesn't start any more. Absent: it may wait for as long as it takes. */
-  startByMs: Type.Optional(moment()),
-  /** Its program is ended then at the latest. Absent: its time limit alone holds. */
-  finishByMs: Type.Optional(moment()),
-  /** Other runs that have to be over before it starts. Absent: none. */
-  after: Type.Optional(After),
-  /** Absent: it is not. */
-  retry: Type.Optional(Retry),
-  needs: Type.Optional(Needs),
-  /** Labels that its node has to have. Absent: none. */
-  requires: Type.Optional(NodeLabels),
-  /** Labels that it would rather have its node have. Absent: none. */
-  prefers: Type.Optional(NodeLabels),
-  /** Whether it would rather be where few other such runs of its task are. Absent: it doesn't mind. */
-  spread: Type.Optional(Type.Literal(true)),
-  /** Whether it may be carried out a second time, elsewhere, while it takes much too long. Absent: it may not. */
-  race: Type.Optional(Type.Literal(true)),
-  /** It is that second time. It is never queued, and over with the other at the latest. Absent: it is a run of its own. */
+  ...RunOptions.properties,
+  /** Identifies `after.others` once they are dropped. Needs the feature `runOptions`. */
+  afterDigest: Type.Optional(Sha256),
+  /** Present on a speculative attempt, which is never queued and ends with its original at the latest. */
   rivalOf: Type.Optional(RivalOf),
   inputs: Type.Optional(listOf(RunInput, MAX_RUN_FILES)),
   outputs: Type.Optional(OutputPaths),

@@ -14,6 +14,7 @@ import {
   TimeLimitMs,
   type Value,
 } from './fields.ts';
+import { RecurringOptions } from './run-options.ts';
 import { TenantName } from './tenant.ts';
 
 export const ScheduleId = id('schedule');
@@ -53,6 +54,8 @@ export const Schedule = Type.Object({
   maxSlowdown: nullable(MaxSlowdown),
   /** Absent: the time limit of the function. */
   timeLimitMs: Type.Optional(TimeLimitMs),
+  /** Needs the feature `runOptions`. */
+  options: Type.Optional(RecurringOptions),
   missed: Missed,
   overlap: Overlap,
   createdAtMs: moment(),

@@ -5,7 +5,6 @@ import {
   FEATURES,
   type Feature,
   SUPPORTED_LEVEL,
-  supports,
 } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { NodeId } from '../../consensus/types.ts';
@@ -18,15 +17,20 @@ import type { Propose } from '../propose.ts';
 const PERIOD_MS = 250;
 const MAX_NAMED_MEMBERS = 10;
 
-interface ClusterState {
+export interface ClusterState {
   readonly tables: Pick<Tables, 'featureLevel' | 'members'>;
   readonly board: Pick<CapacityBoard, 'get'>;
 }
 
+export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<void> =>
+  requireLevel(FEATURES[feature], cluster);
+
 /** Only the committed level decides. Gossip is used to name the members that hold the level back. */
-export function requireFeature(feature: Feature, { tables, board }: ClusterState): Answer<void> {
-  if (supports(tables.featureLevel, feature)) return succeed(undefined);
-  const { level, title } = FEATURES[feature];
+export function requireLevel(
+  { level, title }: { readonly level: number; readonly title: string },
+  { tables, board }: ClusterState,
+): Answer<void> {
+  if (tables.featureLevel >= level) return succeed(undefined);
   const blockers = tables.members().flatMap(({ id, name }) => {
     const notice = board.get(id)?.notice;
     if (notice === undefined) return [`${name} (unreachable)`];

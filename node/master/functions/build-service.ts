@@ -13,7 +13,8 @@ import {
   type Runtime,
 } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { MOST_URGENT, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
+import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
@@ -161,7 +162,7 @@ export class BuildService {
       measure: null,
       timeLimitMs: this.#options.buildTimeLimitMs,
       // A deployment should not wait behind the backlog of its own tenant.
-      priority: MOST_URGENT,
+      priority: MAX_PRIORITY,
       idempotencyKey: null,
       createdAtMs,
       ...(task.tenant !== undefined && { tenant: task.tenant }),

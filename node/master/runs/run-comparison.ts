@@ -1,7 +1,6 @@
 /** Compares a repeated request with the run that its idempotency key already created. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
-import type { Needs } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -25,12 +24,6 @@ export type Compare = (spec: RunSpec) => string | null;
 
 export const firstOf = (same: Readonly<Record<string, boolean>>): string | null =>
   Object.entries(same).find(([, isSame]) => !isSame)?.[0] ?? null;
-
-/** What a request left to the task isn't known any more. */
-export const comparedNeeds = ({ needs }: RunSpec, { memoryBytes, cpus }: Needs = {}) => ({
-  memory_bytes: memoryBytes === undefined || memoryBytes === needs?.memoryBytes,
-  cpus: cpus === undefined || cpus === needs?.cpus,
-});
 
 /** @param task the version that the run used; undefined if it was deleted, and its settings with it */
 export function comparedInput(

@@ -1,6 +1,5 @@
 /** Runs as clients ask for them: predicted, admitted, awaited. */
 
-import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_WAYS, type Needs } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -11,13 +10,13 @@ import {
   type RunSpec,
   runsBefore,
 } from '../../../protocols/schema/run.ts';
+import { pickRunOptions } from '../../../protocols/schema/run-options.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import { isAfter } from '../../state/inputs.ts';
 import type { Tables } from '../../state/tables.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
@@ -28,7 +27,8 @@ import { resolveFunction } from '../names.ts';
 import type { ExecuteRequest, RunRequest, SubmitRequest } from '../requests.ts';
 import { recordedChoice, type WayPlan, type WayPlanner } from '../sizing/way-planner.ts';
 import { resolveKey } from './idempotency-keys.ts';
-import { type Compare, comparedInput, comparedNeeds, firstOf, sameOrConflict } from './run-comparison.ts';
+import { afterDigestOf, comparedOptions, requireOptions } from './option-checks.ts';
+import { type Compare, comparedInput, firstOf, sameOrConflict } from './run-comparison.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 
 export interface RunServiceOptions {
@@ -129,21 +129,7 @@ export class RunService {
     onValid: (admit: () => Promise<Answer<Run>>) => Promise<Answer<T>>,
   ): Promise<Answer<Run | T>> {
     const { tables } = this.#deps;
-    const {
-      tenant = DEFAULT_TENANT,
-      timeLimitMs = null,
-      priority,
-      startByMs,
-      finishByMs,
-      after,
-      retry,
-      requires,
-      prefers,
-      spread,
-      race,
-      needs,
-    } = request;
-    const { within } = request;
+    const { tenant = DEFAULT_TENANT, timeLimitMs = null, within } = request;
     const resolved =
       request.taskId === undefined
         ? resolveFunction(tables, { tenant, name: request.functionName })
@@ -152,33 +138,13 @@ export class RunService {
     const isAsked = (task: Task | undefined) =>
       [undefined, request.functionName].includes(task?.name) ||
       (resolved.ok && task?.id === resolved.value.id);
-    const urgency = {
-      ...(priority !== undefined && { priority }),
-      ...(startByMs !== undefined && { startByMs }),
-      ...(finishByMs !== undefined && { finishByMs }),
-      ...(after !== undefined && { after }),
-      ...(retry !== undefined && { retry }),
-      ...(requires !== undefined && { requires }),
-      ...(prefers !== undefined && { prefers }),
-      ...(spread !== undefined && { spread }),
-      ...(race !== undefined && { race }),
-      ...(needs !== undefined && { needs }),
-    };
-    // Not its deadlines: they may be told as of now.
     const changed: Compare = (spec) =>
       firstOf({
         tenant: tenantOf(spec) === tenant,
         function_name: isAsked(tables.task(spec.taskId)),
         ...comparedInput(spec, tables.task(spec.taskId), request),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
-        priority: (priority ?? 0) === (spec.priority ?? 0),
-        after: isAfter(spec, after),
-        retries: isDeepStrictEqual(retry, spec.retry),
-        requires: isDeepStrictEqual(requires, spec.requires),
-        prefers: isDeepStrictEqual(prefers, spec.prefers),
-        spread: spread === spec.spread,
-        race: race === spec.race,
-        ...comparedNeeds(spec, needs),
+        ...comparedOptions(spec, request),
       });
     const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
       namespace: tenant === DEFAULT_TENANT ? null : tenant,
@@ -193,7 +159,9 @@ export class RunService {
     if (!isTenant(tables, tenant)) return unknownTenant(tenant);
     if (!resolved.ok) return resolved;
     const task = resolved.value;
-    const missing = runsBefore(after).find((id) => {
+    const supported = requireOptions(request, this.#deps);
+    if (!supported.ok) return supported;
+    const missing = runsBefore(request.after).find((id) => {
       const run = tables.run(id);
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
     });
@@ -208,7 +176,13 @@ export class RunService {
     return await onValid(() => {
       const plan = this.#plan(task, call.value, request.maxSlowdown);
       const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-      const own = { ...planned, ...urgency, ...needsOf(task, needs), ...request.item };
+      const own = {
+        ...planned,
+        ...pickRunOptions(request),
+        ...afterDigestOf(request, tables.featureLevel),
+        ...needsOf(task, request.needs),
+        ...request.item,
+      };
       return this.#admit(own, request.secrets, changed);
     });
   }

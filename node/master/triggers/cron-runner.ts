@@ -123,6 +123,7 @@ export class CronRunner {
   async #run(schedule: Schedule, dueAtMs: number): Promise<ApiFailure | null> {
     const { parameters, tenant } = schedule;
     const answer = await this.#deps.runs.submit({
+      ...schedule.options,
       functionName: schedule.functionName,
       parameters,
       ...(tenant !== undefined && { tenant }),

@@ -1,5 +1,6 @@
 /** Makes, shows, pauses and deletes schedules. `CronRunner` has their runs made. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunState } from '../../../protocols/schema/run.ts';
@@ -18,6 +19,7 @@ import { prepareCall } from '../functions/function-call.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { ScheduleRequest } from '../requests.ts';
+import { requireOptions } from '../runs/option-checks.ts';
 import { inputSizeOf } from '../runs/submission.ts';
 import type { CronRunner } from './cron-runner.ts';
 import { nextDue } from './due-times.ts';
@@ -104,8 +106,8 @@ export class ScheduleService {
 
   #sameOrConflict(state: ScheduleState, wanted: ScheduleRequest): Answer<ScheduleView> {
     const { schedule } = state;
-    const isSame = Object.entries({ timeLimitMs: undefined, ...wanted }).every(
-      ([key, value]) => schedule[key as keyof ScheduleRequest] === value,
+    const isSame = Object.entries({ timeLimitMs: undefined, options: undefined, ...wanted }).every(
+      ([key, value]) => isDeepStrictEqual(schedule[key as keyof ScheduleRequest], value),
     );
     if (isSame) return succeed(this.#view(state));
     const message = `there is another schedule ${schedule.name}: delete it first, or choose another name`;
@@ -121,6 +123,11 @@ export class ScheduleService {
     if (!call.ok) return call;
     const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
     if (supported?.ok === false) return supported;
+    if (request.options !== undefined) {
+      const gate = requireFeature('runOptions', this.#deps);
+      const allowed = gate.ok ? requireOptions(request.options, this.#deps) : gate;
+      if (!allowed.ok) return allowed;
+    }
     if (tables.schedules.all().length >= MAX_SCHEDULES) {
       const message = `there are ${MAX_SCHEDULES} schedules, which is the most; delete one first`;
       return fail({ code: 'CONFLICT', message });

@@ -19,7 +19,6 @@ import {
   BenchmarkAnswer,
   BenchmarkBody,
   BenchmarkProgress,
-  type DeadlineJson,
   NOT_READY,
   RunAnswer,
   RunBody,
@@ -28,8 +27,9 @@ import {
   type SubmitBodyJson,
   SubmitQuery,
 } from '../schemas/execution.ts';
-import { masterErrors, toMs, toNeeds } from '../schemas/fields.ts';
+import { masterErrors, toMs } from '../schemas/fields.ts';
 import { toFiles } from '../schemas/files.ts';
+import { toRunOptions } from '../schemas/run-options.ts';
 import { presentResult, presentRunDetail, RunDetail } from '../schemas/runs.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
@@ -78,24 +78,9 @@ export const toSubmission = (
   secrets: toSecrets(body.secrets),
   maxSlowdown: body.max_slowdown ?? null,
   timeLimitMs: toMs(body.time_limit_seconds),
-  ...(body.priority !== undefined && body.priority !== 0 && { priority: body.priority }),
-  ...(body.start_by !== undefined && { startByMs: toMoment('start_by', body.start_by, nowMs) }),
-  ...(body.finish_by !== undefined && { finishByMs: toMoment('finish_by', body.finish_by, nowMs) }),
-  ...toAfter(body),
+  ...toRunOptions(body, nowMs),
   ...toFiles({ ...body, inputs: [...(body.inputs ?? []), ...parentInputs(body)] }),
-  ...toRetry(body),
-  ...(body.requires !== undefined && { requires: body.requires }),
-  ...(body.prefers !== undefined && { prefers: body.prefers }),
-  ...(body.spread && { spread: true }),
-  ...(body.race && { race: true }),
-  ...((body.memory_bytes ?? body.cpus) !== undefined && { needs: toNeeds(body) }),
 });
-
-function toAfter({ after = [], after_any_end: anyEnd }: SubmitBodyJson): Pick<SubmitRequest, 'after'> {
-  const [runId, ...others] = new Set([after].flat());
-  if (runId === undefined) return {};
-  return { after: { runId, succeeded: anyEnd !== true, ...(others.length > 0 && { others }) } };
-}
 
 function parentInputs({ after, after_outputs: wanted }: SubmitBodyJson): { name: string; run_id: string }[] {
   if (wanted !== true) return [];
@@ -110,25 +95,6 @@ async function requireOriginalKeys({ body }: FastifyRequest): Promise<void> {
   if (typeof given !== 'object' || Array.isArray(given) || 'parameters' in given || 'inputs' in given) return;
   const missing = ['command', 'task_id', 'input_size'].filter((key) => !Object.hasOwn(given, key));
   if (missing.length > 0) throw new ApiError('BAD_REQUEST', `missing in the body: ${missing.join(', ')}`);
-}
-
-function toRetry(body: SubmitBodyJson): Pick<SubmitRequest, 'retry'> {
-  const { retries = 0, backoff_seconds: backoff, retry_on: on } = body;
-  if (retries === 0) {
-    if (backoff === undefined && on === undefined) return {};
-    throw new ApiError('BAD_REQUEST', '"backoff_seconds" and "retry_on" are for "retries": say how many');
-  }
-  const exits = on === undefined ? null : on.filter((each) => typeof each === 'number');
-  const timeouts = on?.includes('timeout') === true;
-  return { retry: { times: retries, backoffMs: Math.ceil((backoff ?? 1) * 1000), exits, timeouts } };
-}
-
-function toMoment(field: string, deadline: DeadlineJson, nowMs: number): number {
-  const atMs = typeof deadline === 'number' ? nowMs + Math.ceil(deadline * 1000) : Date.parse(deadline);
-  if (Number.isNaN(atMs)) throw new ApiError('BAD_REQUEST', `"${field}" is no time that there is`);
-  if (atMs <= nowMs)
-    throw new ApiError('BAD_REQUEST', `"${field}" is over already: leave it out, or say a later time`);
-  return atMs;
 }
 
 export function accept({ spec: { id }, state }: Run, reply: FastifyReply) {

@@ -1,35 +1,15 @@
 /** The requests that run something, and their answers. */
 
 import Type, { type Static } from 'typebox';
-import {
-  Command,
-  FunctionName,
-  MAX_LABELS,
-  NodeLabel,
-  RunId,
-  TaskId,
-} from '../../../protocols/schema/fields.ts';
-import { MAX_AFTER, MAX_RETRIES, Priority } from '../../../protocols/schema/run.ts';
+import { Command, FunctionName, TaskId } from '../../../protocols/schema/fields.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
-import {
-  InputSizeField,
-  MaxSlowdownField,
-  needsFields,
-  Refusal,
-  TIMESTAMP_PATTERN,
-  TimeLimitField,
-  Timestamp,
-} from './fields.ts';
+import { InputSizeField, MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
 import { FileFields } from './files.ts';
+import { runOptionFields } from './run-options.ts';
 import { Result, resultExample } from './runs.ts';
 import { SecretsField } from './secrets.ts';
 
 const { state } = Result.properties;
-const RaceField = Type.Boolean({
-  description:
-    'Whether it may be carried out a second time, on another node, when it takes much longer than such runs do: whichever ends first with success gives the result, and the other is ended. For programs that may run twice. Not when absent.',
-  'x-expected': 'true or false',
-});
 
 const executed = {
   command: Type.Optional(Command),
@@ -50,7 +30,7 @@ export const RunBody = Type.Object(
     ...executed,
     max_slowdown: Type.Optional(MaxSlowdownField),
     secrets: Type.Optional(SecretsField),
-    race: Type.Optional(RaceField),
+    race: runOptionFields.race,
     unmeasured: Type.Optional(
       Type.Boolean({
         description:
@@ -133,13 +113,6 @@ export const BenchmarkAnswer = Type.Object(
   },
 );
 
-/** A time, or seconds from when the master takes the request. */
-const Deadline = Type.Union(
-  [Type.Number({ exclusiveMinimum: 0, maximum: 31_536_000 }), { ...Timestamp, pattern: TIMESTAMP_PATTERN }],
-  { 'x-expected': 'a number of seconds from now, or a time such as 2025-01-31T12:00:00Z' },
-);
-export type DeadlineJson = Static<typeof Deadline>;
-
 export const SubmitBody = Type.Object(
   {
     function_name: {
@@ -155,27 +128,7 @@ export const SubmitBody = Type.Object(
     max_slowdown: Type.Optional(MaxSlowdownField),
     secrets: Type.Optional(SecretsField),
     time_limit_seconds: Type.Optional(TimeLimitField),
-    priority: Type.Optional(Priority),
-    start_by: Type.Optional({
-      ...Deadline,
-      description: 'If it has not started by then it is not started any more, and has timed out.',
-    }),
-    finish_by: Type.Optional({
-      ...Deadline,
-      description: 'Its program is ended then at the latest, and has timed out.',
-    }),
-    after: Type.Optional(
-      Type.Union([RunId, Type.Array(RunId, { minItems: 1, maxItems: MAX_AFTER })], {
-        description: 'Run that has to be over before this one starts, or several.',
-        'x-expected': `the id of a run, or a list of 1 to ${MAX_AFTER} of them`,
-      }),
-    ),
-    after_any_end: Type.Optional(
-      Type.Boolean({
-        description: 'Start it also when such a run did not succeed; else it is cancelled then.',
-        'x-expected': 'true or false',
-      }),
-    ),
+    ...runOptionFields,
     after_outputs: Type.Optional(
       Type.Boolean({
         description: 'Stage the output files of the `after` runs in after/0, after/1 and so on.',
@@ -183,53 +136,6 @@ export const SubmitBody = Type.Object(
       }),
     ),
     ...FileFields.properties,
-    retries: Type.Optional(
-      Type.Integer({
-        minimum: 0,
-        maximum: MAX_RETRIES,
-        description: 'So often it is carried out again after its program failed; 0 when absent.',
-      }),
-    ),
-    backoff_seconds: Type.Optional(
-      Type.Number({
-        minimum: 0,
-        maximum: 86_400,
-        description: 'Before the first retry, 1 when absent; twice as long before each that follows.',
-      }),
-    ),
-    retry_on: Type.Optional(
-      Type.Array(Type.Union([Type.Integer({ minimum: 1, maximum: 255 }), Type.Literal('timeout')]), {
-        minItems: 1,
-        maxItems: 64,
-        description:
-          'Exit statuses after which it is, and `timeout`; when absent all but 0, and no time-out.',
-        'x-expected': 'a list of exit statuses from 1 to 255, and "timeout"',
-      }),
-    ),
-    requires: Type.Optional(
-      Type.Array(NodeLabel, {
-        minItems: 1,
-        maxItems: MAX_LABELS,
-        description: 'Labels that its node has to have (`fsched start --label`).',
-      }),
-    ),
-    prefers: Type.Optional(
-      Type.Array(NodeLabel, {
-        minItems: 1,
-        maxItems: MAX_LABELS,
-        description:
-          'Of the nodes with room it goes to one with most of these labels; it does not wait for one.',
-      }),
-    ),
-    spread: Type.Optional(
-      Type.Boolean({
-        description:
-          'Of the nodes with room it goes to one with the fewest runs of its task that are spread, too.',
-        'x-expected': 'true or false',
-      }),
-    ),
-    race: Type.Optional(RaceField),
-    ...needsFields,
   },
   { title: 'Submission', examples: [{ function_name: 'my_function', parameters: { arg1: 'value1' } }] },
 );

@@ -2,8 +2,12 @@
 import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema } from 'typebox';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
-import { InputSize, MAX_INPUT_SIZE, MaxSlowdown, Needs, nullable } from '../../../protocols/schema/fields.ts';
+import { InputSize, MAX_INPUT_SIZE, MaxSlowdown } from '../../../protocols/schema/fields.ts';
+import { RUN_OPTIONS } from '../../../protocols/schema/run-options.ts';
 import { type ApiErrorCode, STATUS_OF } from '../errors.ts';
+
+export { TIMESTAMP_PATTERN, Timestamp } from '../../../protocols/schema/option-kinds.ts';
+export { toNeeds } from '../../../protocols/schema/run-options.ts';
 
 /** An object that the document describes once, under this name; others with a `title` are as well. */
 export const named = <P extends TProperties>(title: string, properties: P) =>
@@ -28,30 +32,10 @@ export const TimeLimitField = Type.Number({
 export const toMs = (seconds: number | undefined): number | null =>
   seconds === undefined ? null : Math.ceil(seconds * 1000);
 
-const { memoryBytes, cpus } = Needs.properties;
-/** What runs need of their node beside ways. */
-export const needsFields = { memory_bytes: memoryBytes, cpus };
-export const NeedsShown = {
-  memory_bytes: nullable(Type.Integer({ description: 'Memory that is kept for it; null: none is.' })),
-  cpus: Type.Integer({ description: 'CPUs that are kept for it.' }),
-};
-
-export const toNeeds = (asked: { readonly memory_bytes?: number; readonly cpus?: number }): Needs => ({
-  ...(asked.memory_bytes !== undefined && { memoryBytes: asked.memory_bytes }),
-  ...(asked.cpus !== undefined && { cpus: asked.cpus }),
-});
-
-export const presentNeeds = ({ memoryBytes, cpus }: Needs = {}) => ({
-  memory_bytes: memoryBytes ?? null,
-  cpus: cpus ?? 1,
-});
+/** A function has the same resource fields as a run. */
+export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
 
 export const MaxSlowdownField = { ...MaxSlowdown, default: DEFAULT_MAX_SLOWDOWN };
-
-/** Of a time that a client says. */
-export const TIMESTAMP_PATTERN =
-  '^\\d{4}-\\d{2}-\\d{2}T\\d{2}:\\d{2}(:\\d{2}(\\.\\d{1,9})?)?(Z|[+-]\\d{2}:\\d{2})$';
-export const Timestamp = Type.String({ format: 'date-time', examples: ['2025-01-31T12:00:00.000Z'] });
 
 export const MessageBody = (description: string, example: string) =>
   Type.Object(

@@ -8,7 +8,6 @@ import {
   Isolation,
   isTerminal,
   type Measurement,
-  Priority,
   ProgramUsage,
   RUN_STATES,
   type Run,
@@ -22,9 +21,10 @@ import type { RunPage, RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
 import { AttemptJson, presentAttempt } from './attempts.ts';
-import { NeedsShown, named, presentNeeds, Timestamp } from './fields.ts';
+import { named, Timestamp } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { Products, presentProducts } from './products.ts';
+import { presentRunOptions, shownOptionFields } from './run-options.ts';
 import { namesOf, SecretNames } from './secrets.ts';
 
 const choice = jsonOf(nullable(RunChoice));
@@ -178,13 +178,7 @@ const RunSummary = named('Run', {
   ),
   secrets: { ...SecretNames, description: "Names of its own secrets, beside the task's." },
   tenant: TenantName,
-  priority: Priority,
-  start_by: nullable(Timestamp),
-  finish_by: nullable(Timestamp),
-  requires: Type.Array(Type.String(), { description: 'Labels that its node has to have.' }),
-  prefers: Type.Array(Type.String(), { description: 'Labels that it would rather have its node have.' }),
-  spread: Type.Boolean({ description: 'Whether it would rather be apart from others of its task.' }),
-  ...NeedsShown,
+  ...shownOptionFields,
   retried: Type.Integer({ description: 'Attempts whose program failed and was tried again.' }),
   attempts: Type.Integer(),
   assigned_at: nullable({ ...Timestamp, description: 'When its latest attempt was given a place.' }),
@@ -212,14 +206,7 @@ const summaryExample: RunSummaryJson = {
   measurement: null,
   secrets: [],
   tenant: 'default',
-  priority: 0,
-  start_by: null,
-  finish_by: null,
-  requires: [],
-  prefers: [],
-  spread: false,
-  memory_bytes: null,
-  cpus: 1,
+  ...presentRunOptions({}),
   retried: 0,
   attempts: 1,
   created_at: '2025-01-31T12:00:00.000Z',
@@ -387,13 +374,7 @@ export const presentRun = ({ run, functionName }: RunPage['runs'][number]): RunS
   measurement: presentMeasurement(run.result?.measurement ?? null),
   secrets: namesOf(run.spec.secrets),
   tenant: tenantOf(run.spec),
-  priority: run.spec.priority ?? 0,
-  start_by: timestampOrNull(run.spec.startByMs ?? null),
-  finish_by: timestampOrNull(run.spec.finishByMs ?? null),
-  requires: [...(run.spec.requires ?? [])],
-  prefers: [...(run.spec.prefers ?? [])],
-  spread: run.spec.spread ?? false,
-  ...presentNeeds(run.spec.needs),
+  ...presentRunOptions(run.spec),
   retried: run.retried ?? 0,
   attempts: run.attempts,
   created_at: timestamp(run.spec.createdAtMs),

@@ -10,6 +10,7 @@ import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { SubmitBody } from './execution.ts';
 import { named, Timestamp } from './fields.ts';
+import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
 const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
@@ -34,6 +35,7 @@ export const ScheduleBody = Type.Object(
     parameters,
     max_slowdown,
     time_limit_seconds,
+    ...recurringOptionFields,
     missed: Type.Optional({ ...missed, default: DEFAULTS.missed }),
     overlap: Type.Optional({ ...overlap, default: DEFAULTS.overlap }),
   },
@@ -56,6 +58,7 @@ const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
   parameters: Type.Unknown({ description: 'As they were given; null without any.' }),
   time_limit_seconds,
+  options: RecurringOptionsJson,
   paused: Type.Boolean(),
   next_at: nullable({ ...Timestamp, description: 'When the next run is due; null while it is paused.' }),
   last_run: nullable(
@@ -126,6 +129,7 @@ export const toScheduleRequest = (
   parameters: memberSource(text, 'parameters'),
   maxSlowdown: body.max_slowdown ?? null,
   ...(body.time_limit_seconds !== undefined && { timeLimitMs: Math.ceil(body.time_limit_seconds * 1000) }),
+  ...toRecurringOptions(body),
   missed: body.missed ?? DEFAULTS.missed,
   overlap: body.overlap ?? DEFAULTS.overlap,
   ...(tenant !== DEFAULT_TENANT && { tenant }),

@@ -239,6 +239,29 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
       assert.equal(await told(changes), what);
   });
 
+  test('is compared by its whole `after` list, also once the run has finished', async () => {
+    const { service, apply } = setUp();
+    assert.ok(apply({ type: 'feature-level', level: 3, members: [] }).ok);
+    const call = { functionName: 'sort', parameters: '1', secrets: [], maxSlowdown: null };
+    for (const idempotencyKey of ['a', 'b', 'c']) await service.submit({ ...call, idempotencyKey });
+    const submit = async (others: string[]) => {
+      const answer = await service.submit({
+        ...call,
+        idempotencyKey: 'k',
+        after: { runId: 'run-1', succeeded: true, others },
+      });
+      return answer.ok ? answer.value.spec.id : answer.error.code;
+    };
+    const repeats = async () => [
+      await submit(['run-2']),
+      await submit(['run-3']),
+      await submit(['run-2', 'run-3']),
+    ];
+    assert.deepEqual(await repeats(), ['run-4', 'CONFLICT', 'CONFLICT']);
+    apply({ type: 'run-cancel', runId: 'run-4', atMs: 5 });
+    assert.deepEqual(await repeats(), ['run-4', 'CONFLICT', 'CONFLICT']);
+  });
+
   test('is the same run, or refused, also when the first is not committed yet', async () => {
     const { submit } = setUp();
     const together = ['a', 'b', 'a'].map((word) => submit({ word }));

@@ -31,14 +31,14 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       logger: silentLogger,
       propose,
       runs: {
-        submit: async ({ functionName, idempotencyKey, parameters }) => {
+        submit: async ({ functionName, idempotencyKey, parameters, priority = 0 }) => {
           if (parameters === BROKEN) throw new Error('a mistake');
           if (state.refusal !== null) return fail(state.refusal);
           assert.equal(functionName, 'sort');
           const id = `run${++state.made}`;
           const outcome = await propose({
             type: 'run-create',
-            spec: spec(id, { idempotencyKey }),
+            spec: spec(id, { idempotencyKey, priority }),
             assignment: assignment(),
           });
           const run = outcome.ok && tables.run(outcome.value.runId ?? id);
@@ -66,6 +66,14 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   };
   return { tables, apply, clock, state, newMaster, schedule, now, runs, pass };
 }
+
+test('runs get the options of their schedule', async () => {
+  const { newMaster, pass, tables } = setUp({ options: { priority: 7 } }, '2025-01-31T12:04:59Z');
+  const master = newMaster();
+  await pass(2000);
+  master.stop();
+  assert.equal(tables.run('run1')?.spec.priority, 7);
+});
 
 describe('due times', () => {
   test('each gets one run, as soon as it is there', async () => {

@@ -52,6 +52,17 @@ test('a schedule tells when it is next due; while it is paused it is not', async
   );
 });
 
+test('run options need feature level 3, and distinguish schedules', async () => {
+  const { create, apply } = setUp();
+  const withLabel = (label: string) => create({ options: { requires: [label] } });
+  assert.equal(refusal(await withLabel('gpu'))?.code, 'CONFLICT');
+  apply({ type: 'feature-level', level: 3, members: [] });
+  assert.deepEqual(granted(await withLabel('gpu')).schedule.options, { requires: ['gpu'] });
+  granted(await withLabel('gpu'));
+  assert.equal(refusal(await withLabel('ssd'))?.code, 'CONFLICT');
+  assert.equal(refusal(await create())?.code, 'CONFLICT');
+});
+
 test('the same request again gets the one that there is; another of its name is refused until it is deleted', async () => {
   const { create, service, tables } = setUp();
   const { schedule } = granted(await create());

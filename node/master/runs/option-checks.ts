@@ -1,0 +1,48 @@
+/** Feature gating and the idempotency comparison of run options, derived from their declarations. */
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { supports } from '../../../protocols/schema/features.ts';
+import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import { RUN_OPTION_KEYS, RUN_OPTIONS, type RunOptions } from '../../../protocols/schema/run-options.ts';
+import { type ClusterState, requireLevel } from '../cluster/feature-level.ts';
+
+const restName = (key: keyof RunOptions): string => Object.keys(RUN_OPTIONS[key].request)[0] ?? key;
+
+/** Rejects an option that some member would ignore. */
+export function requireOptions(options: RunOptions, cluster: ClusterState): Answer<void> {
+  for (const key of RUN_OPTION_KEYS) {
+    if (options[key] === undefined) continue;
+    const gate = requireLevel(
+      { level: RUN_OPTIONS[key].level, title: `runs with "${restName(key)}"` },
+      cluster,
+    );
+    if (!gate.ok) return gate;
+  }
+  return succeed(undefined);
+}
+
+const digestOf = (ids: readonly string[]): string =>
+  createHash('sha256').update(JSON.stringify(ids)).digest('hex');
+
+export const afterDigestOf = ({ after }: RunOptions, featureLevel: number): Pick<RunSpec, 'afterDigest'> =>
+  after?.others && supports(featureLevel, 'runOptions') ? { afterDigest: digestOf(after.others) } : {};
+
+/** Puts back the ids that a finished run dropped, if the request has the same ones. Without a digest, any ids match. */
+function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): RunOptions {
+  if (spec.after?.others?.length !== 0 || others === undefined) return spec;
+  const isSame = spec.afterDigest === undefined || spec.afterDigest === digestOf(others);
+  return isSame ? { ...spec, after: { ...spec.after, others } } : spec;
+}
+
+/** Whether a repeated request agrees with its run, by REST field. */
+export function comparedOptions(spec: RunSpec, request: RunOptions): Readonly<Record<string, boolean>> {
+  const stored = restoreAfter(spec, request.after?.others);
+  const results = RUN_OPTION_KEYS.map(
+    (key) =>
+      RUN_OPTIONS[key].compare?.(stored[key] as never, request[key] as never) ?? {
+        [restName(key)]: isDeepStrictEqual(stored[key], request[key]),
+      },
+  );
+  return Object.assign({}, ...results);
+}

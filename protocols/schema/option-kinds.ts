@@ -1,0 +1,119 @@
+/** The shape of a run option's declaration, and the kinds of option that occur more than once. */
+import Type, { type Static, type TObject, type TProperties, type TSchema } from 'typebox';
+import { MAX_LABELS, moment, NodeLabel, NodeLabels, nullable, type Value } from './fields.ts';
+import { fail, type Outcome, succeed } from './outcome.ts';
+
+export interface Option<S extends TSchema, Request extends TProperties, Response extends TProperties> {
+  /** The value in the log. A default is stored as an absent key. */
+  readonly stored: S;
+  /** The feature level that introduced the option. */
+  readonly level: number;
+  /** Its fields in a REST request. The first one names the option in errors. */
+  readonly request: Request;
+  parse(body: Static<TObject<Request>>, nowMs: number): Outcome<Value<S> | undefined, string>;
+  /** Its fields in the REST view of a run. */
+  readonly response: Response;
+  present(value: Value<S> | undefined): Static<TObject<Response>>;
+  /** Whether a repeated request agrees with the stored run, by REST field. Default: deep equality. */
+  compare?(stored: Value<S> | undefined, requested: Value<S> | undefined): Readonly<Record<string, boolean>>;
+}
+
+export const option = <S extends TSchema, Request extends TProperties, Response extends TProperties>(
+  declaration: Option<S, Request, Response>,
+): Option<S, Request, Response> => declaration;
+
+/** For an option that the view of a run leaves out. */
+export const NOT_SHOWN = { response: {}, present: () => ({}) };
+
+interface Field<Name extends string> {
+  /** The REST name. */
+  readonly name: Name;
+  readonly level: number;
+  readonly description: string;
+}
+
+/** An option with one REST field. */
+function single<Name extends string, S extends TSchema, In extends TSchema, Out extends TSchema>(
+  { name, level, description }: Field<Name>,
+  schemas: { readonly stored: S; readonly request: In; readonly response: Out },
+  parse: (given: Static<In>, nowMs: number) => Outcome<Value<S> | undefined, string>,
+  present: (value: Value<S> | undefined) => Static<Out>,
+): Option<S, Record<Name, Type.TOptional<In>>, Record<Name, Out>> {
+  return {
+    stored: schemas.stored,
+    level,
+    request: { [name]: Type.Optional({ ...schemas.request, description }) } as never,
+    parse(body, nowMs) {
+      const given = (body as Partial<Record<Name, Static<In>>>)[name];
+      return given === undefined ? succeed(undefined) : parse(given, nowMs);
+    },
+    response: { [name]: { ...schemas.response, description } } as never,
+    present: (value) => ({ [name]: present(value) }) as never,
+  };
+}
+
+export const booleanField = (description: string) =>
+  Type.Boolean({ description, 'x-expected': 'true or false' });
+
+/** Default: false. */
+export const flagOption = <Name extends string>(field: Field<Name>) =>
+  single(
+    field,
+    { stored: Type.Literal(true), request: booleanField(field.description), response: Type.Boolean() },
+    (given) => succeed(given || undefined),
+    (value) => value ?? false,
+  );
+
+/** Default: 0. */
+export function integerOption<Name extends string>(field: Field<Name>, minimum: number, maximum: number) {
+  const schema = Type.Integer({
+    minimum,
+    maximum,
+    'x-expected': `a whole number from ${minimum} to ${maximum}`,
+  });
+  return single(
+    field,
+    { stored: schema, request: schema, response: schema },
+    (given) => succeed(given || undefined),
+    (value) => value ?? 0,
+  );
+}
+
+export const labelsOption = <Name extends string>(field: Field<Name>) =>
+  single(
+    field,
+    {
+      stored: NodeLabels,
+      request: Type.Array(NodeLabel, { minItems: 1, maxItems: MAX_LABELS }),
+      response: Type.Array(Type.String()),
+    },
+    (given) => succeed(given),
+    (value) => [...(value ?? [])],
+  );
+
+/** The times that a client may send. */
+export const TIMESTAMP_PATTERN =
+  '^\\d{4}-\\d{2}-\\d{2}T\\d{2}:\\d{2}(:\\d{2}(\\.\\d{1,9})?)?(Z|[+-]\\d{2}:\\d{2})$';
+export const Timestamp = Type.String({ format: 'date-time', examples: ['2025-01-31T12:00:00.000Z'] });
+
+const Deadline = Type.Union(
+  [Type.Number({ exclusiveMinimum: 0, maximum: 31_536_000 }), { ...Timestamp, pattern: TIMESTAMP_PATTERN }],
+  { 'x-expected': 'a number of seconds from now, or a time such as 2025-01-31T12:00:00Z' },
+);
+
+export const deadlineOption = <Name extends string>(field: Field<Name>) => ({
+  ...single(
+    field,
+    { stored: moment(), request: Deadline, response: nullable(Timestamp) },
+    (given, nowMs) => {
+      const atMs = typeof given === 'number' ? nowMs + Math.ceil(given * 1000) : Date.parse(given);
+      if (Number.isNaN(atMs)) return fail(`"${field.name}" is not a valid time`);
+      return atMs > nowMs
+        ? succeed(atMs)
+        : fail(`"${field.name}" is in the past: omit it, or give a later time`);
+    },
+    (value) => (value === undefined ? null : new Date(value).toISOString()),
+  ),
+  // A relative deadline resolves to a different time in every repeat of a request.
+  compare: () => ({}),
+});
