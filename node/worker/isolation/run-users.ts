@@ -76,6 +76,8 @@ export class OwnUsers implements RunUsers {
   /** Those of dead daemons that could not be swept. */
   #orphans: readonly Orphan[] = [];
   #recovery: Promise<void> | null = null;
+  /** Resolves when the next release ends, including one that has not started yet. */
+  #nextRelease = Promise.withResolvers<void>();
   #trying: Promise<void> | null = null;
   #failures = 0;
   #cancel: Cancel | null = null;
@@ -108,7 +110,7 @@ export class OwnUsers implements RunUsers {
       // One is enough.
       const underWay = [...this.#releases.values(), ...(this.#trying === null ? [] : [this.#trying])];
       if (underWay.length === 0) return null;
-      await Promise.race(underWay);
+      await Promise.race([...underWay, this.#nextRelease.promise]);
     }
   }
 
@@ -157,7 +159,11 @@ export class OwnUsers implements RunUsers {
     const { uid } = orphan;
     const underWay = this.#releases.get(uid);
     if (underWay !== undefined) return underWay;
-    const release = this.#giveBack(orphan).finally(() => this.#releases.delete(uid));
+    const release = this.#giveBack(orphan).finally(() => {
+      this.#releases.delete(uid);
+      this.#nextRelease.resolve();
+      this.#nextRelease = Promise.withResolvers();
+    });
     this.#releases.set(uid, release);
     return release;
   }
