@@ -1087,6 +1087,10 @@ export type NewToken = {
   revoked_at: string | null;
   /** What its bearer shows. It is told this once, and kept nowhere. */
   token: string;
+  /** Present if the token was created with `aws`. */
+  aws_access_key_id?: string | undefined;
+  /** The secret of the access key. Shown only once. */
+  aws_secret_access_key?: string | undefined;
 };
 
 export type OutputFile = {
@@ -1948,6 +1952,8 @@ export type TokenRequest = {
   scope?: "read" | "submit" | "operate" | "admin" | undefined;
   /** For api: whose things alone it may touch; of all when absent. */
   tenant?: string | undefined;
+  /** For api: also issue an access key for AWS Lambda clients. */
+  aws?: boolean | undefined;
   /** For join: what nodes become by it; voter when absent. */
   role?: "voter" | "worker" | undefined;
   uses?: number | null | undefined;

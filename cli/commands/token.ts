@@ -31,6 +31,7 @@ export function registerToken(program: Command): void {
   withApiOptions(token.command('create'))
     .description('make a token and print it, this once')
     .option('--join', 'for a node that joins (default: for the API)')
+    .option('--aws', 'print credentials for AWS Lambda clients')
     .option('--name <name>', 'a name for people')
     .addOption(new Option('--scope <scope>', 'what its bearer may (default: submit)').choices(SCOPES))
     .addOption(
@@ -53,6 +54,7 @@ export function registerToken(program: Command): void {
 
 interface CreateFlags extends ApiFlags {
   readonly join?: true;
+  readonly aws?: true;
   readonly name?: string;
   readonly scope?: TokenRequest['scope'];
   readonly of?: string;
@@ -62,8 +64,8 @@ interface CreateFlags extends ApiFlags {
 }
 
 async function create(flags: CreateFlags): Promise<void> {
-  const { join, name, scope, of, role, uses, ttl } = flags;
-  const foreign = join ? { '--scope': scope, '--of': of } : { '--role': role, '--uses': uses };
+  const { join, aws, name, scope, of, role, uses, ttl } = flags;
+  const foreign = join ? { '--scope': scope, '--of': of, '--aws': aws } : { '--role': role, '--uses': uses };
   for (const [flag, value] of Object.entries(foreign)) {
     if (value === undefined) continue;
     const advice = join ? 'leave it out, or leave out --join' : 'give --join beside it';
@@ -74,6 +76,7 @@ async function create(flags: CreateFlags): Promise<void> {
     name,
     scope,
     tenant: of,
+    aws,
     role,
     uses: uses === 'unlimited' ? null : flagOf('--uses', uses, wholeNumber),
     ttl_seconds: ttl === 'never' ? null : ttl === undefined ? undefined : secondsOf(ttl),
@@ -94,7 +97,9 @@ export function secondsOf(ttl: string): number {
 
 /** The token alone on standard output, for `$(fsched token create)`. */
 function reveal(flags: ApiFlags, made: NewToken): void {
-  show(flags, made, ({ token }) => [token]);
+  show(flags, made, ({ token, aws_access_key_id: id, aws_secret_access_key: secret }) =>
+    id === undefined ? [token] : [`AWS_ACCESS_KEY_ID=${id}`, `AWS_SECRET_ACCESS_KEY=${secret}`],
+  );
   if (flags.json) return;
   const until = made.expires_at === null ? 'until it is revoked' : `until ${formatMoment(made.expires_at)}`;
   note(`token ${made.id} for ${purposeOf(made)}, good ${until}; it is shown this once`);

@@ -115,7 +115,7 @@ export type TokenRequest = {
   /** How long it holds; null: until it is revoked. */
   readonly ttlMs: number | null;
 } /** `tenant`: whose things alone its bearer may touch. Absent: everybody's. */ & (
-  | { readonly kind: 'api'; readonly scope: Scope; readonly tenant?: string }
+  | { readonly kind: 'api'; readonly scope: Scope; readonly tenant?: string; readonly aws?: true }
   /** `uses`: how many nodes it may let in; null: any number. */
   | { readonly kind: 'join'; readonly role: MemberRole; readonly uses: number | null }
 );

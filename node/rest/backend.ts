@@ -214,6 +214,11 @@ export interface RestBackend {
    * @param mayWait asked before a token that isn't known is waited for; what it throws is thrown
    */
   bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, BearerFault>>;
+  /** Like `bearer`, for an AWS access key id. The caller must still verify the request's signature with `secret`. */
+  accessKey(
+    id: string,
+    mayWait: () => Promise<void>,
+  ): Promise<Outcome<{ principal: Principal; secret: string }, BearerFault>>;
   /** A member, for whom it lets in without a token; `null`: this node. Null: it is no member. */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;

@@ -82,7 +82,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly watch: RunWatch;
   readonly events: EventFeed;
   readonly host: ModelHost;
-  readonly bearers: Pick<TokenAuthenticator, 'bearer' | 'nodePrincipal'>;
+  readonly bearers: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
   readonly isRemoved: () => boolean;
   /** For how long at most the tables have missed what was committed, ms; null: that isn't known. */
   readonly staleMs: () => number | null;
@@ -204,6 +204,7 @@ export class DaemonBackend implements RestBackend {
   }
 
   bearer: RestBackend['bearer'] = (token, mayWait) => this.#deps.bearers.bearer(token, mayWait);
+  accessKey: RestBackend['accessKey'] = (id, mayWait) => this.#deps.bearers.accessKey(id, mayWait);
   nodePrincipal: RestBackend['nodePrincipal'] = (id) => this.#deps.bearers.nodePrincipal(id);
 
   async createTask(upload: Upload): Promise<Answer<Task>> {

@@ -2,11 +2,14 @@
  * Whom a token makes known, by the tables as this node has them. Beside the tokens that people make, each node's own
  * lets in whoever may read it, at every node.
  */
+
 import { timingSafeEqual } from 'node:crypto';
+import { secretOfAccessKey, tokenIdOfAccessKey } from '../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { ApiToken } from '../../protocols/schema/token.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { RestBackend } from '../rest/backend.ts';
@@ -32,6 +35,9 @@ export interface TokenAuthenticatorDependencies {
   readonly mayLag: () => boolean;
   readonly clock: Clock;
 }
+
+/** Returns null if this node does not know the credential yet. */
+type LookUp<T> = () => Outcome<T, BearerFault> | null;
 
 interface Shown {
   readonly id: string;
@@ -63,14 +69,31 @@ export class TokenAuthenticator {
 
   bearer: RestBackend['bearer'] = async (token, mayWait) => {
     const shown = { id: tokenId(token), sha256: apiTokenHash(token) };
-    const known = this.#lookUp(shown);
+    return this.#decide(() => this.#lookUp(shown), mayWait);
+  };
+
+  accessKey: RestBackend['accessKey'] = async (accessKeyId, mayWait) => {
+    const id = tokenIdOfAccessKey(accessKeyId);
+    if (id === null) return fail('UNKNOWN_TOKEN');
+    return this.#decide(() => {
+      const token = this.#deps.tables.tokens.api(id);
+      if (token === undefined) return null;
+      const secret = token.accessKey && secretOfAccessKey(accessKeyId, token.accessKey);
+      if (!secret) return fail('UNKNOWN_TOKEN');
+      const principal = this.#principalOf(token);
+      return principal.ok ? succeed({ principal: principal.value, secret }) : principal;
+    }, mayWait);
+  };
+
+  async #decide<T>(lookUp: LookUp<T>, mayWait: () => Promise<void>): Promise<Outcome<T, BearerFault>> {
+    const known = lookUp();
     if (known !== null) return known;
     if (!this.#deps.mayLag()) return fail('UNKNOWN_TOKEN');
     await mayWait();
     // Not "unknown": whoever is right would believe it.
     if (this.#waiting.size >= MOST_WAITING) return fail('UNDECIDED');
-    return (await this.#awaitNews(shown)) ?? fail('UNKNOWN_TOKEN');
-  };
+    return (await this.#awaitNews(lookUp)) ?? fail('UNKNOWN_TOKEN');
+  }
 
   /** What a node may ask for without a token, for whom it trusts. Null: it is no member. */
   nodePrincipal(id: NodeId | null): Principal | null {
@@ -83,15 +106,16 @@ export class TokenAuthenticator {
     return isSelf ? { ...known, scope: 'admin', who: `node ${name}` } : null;
   }
 
+  #principalOf(token: ApiToken): Outcome<Principal, BearerFault> {
+    const fault = faultOf(token, this.#deps.clock.nowMs());
+    if (fault === 'REVOKED' || fault === 'EXPIRED') return fail(fault);
+    const { id, name, scope, tenant = null } = token;
+    return succeed({ scope, tokenId: id, who: name, trusted: false, tenant });
+  }
+
   #lookUp(shown: Shown): Outcome<Principal, BearerFault> | null {
-    const { tables, clock } = this.#deps;
-    const token = tables.tokens.api(shown.id);
-    if (token?.sha256 === shown.sha256) {
-      const fault = faultOf(token, clock.nowMs());
-      if (fault === 'REVOKED' || fault === 'EXPIRED') return fail(fault);
-      const { id, name, scope, tenant = null } = token;
-      return succeed({ scope, tokenId: id, who: name, trusted: false, tenant });
-    }
+    const token = this.#deps.tables.tokens.api(shown.id);
+    if (token?.sha256 === shown.sha256) return this.#principalOf(token);
     if (timingSafeEqual(Buffer.from(shown.sha256), Buffer.from(this.#options.apiToken))) {
       const own = this.nodePrincipal(null);
       if (own !== null) return succeed({ ...own, tokenId: shown.id });
@@ -113,15 +137,15 @@ export class TokenAuthenticator {
     return this.#owners.get(sha256) ?? [];
   }
 
-  async #awaitNews(shown: Shown): Promise<Outcome<Principal, BearerFault> | null> {
+  async #awaitNews<T>(lookUp: LookUp<T>): Promise<Outcome<T, BearerFault> | null> {
     const heard = new AbortController();
     const look = (): void => {
-      if (this.#lookUp(shown) !== null) heard.abort();
+      if (lookUp() !== null) heard.abort();
     };
     this.#waiting.add(look);
     await pause(this.#deps.clock, UNHEARD_MS, heard.signal);
     this.#waiting.delete(look);
-    return this.#lookUp(shown);
+    return lookUp();
   }
 }
 

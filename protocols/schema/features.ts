@@ -20,6 +20,7 @@ export const FEATURES = {
   instances: { level: 3, title: 'resident instances and direct invocations' },
   runOptions: { level: 3, title: 'run options on schedules' },
   triggers: { level: 3, title: 'queue triggers' },
+  lambda: { level: 3, title: 'AWS access keys, Lambda bootstraps and function URLs' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

@@ -63,12 +63,17 @@ export const JoinToken = Type.Object({
 });
 export type JoinToken = Value<typeof JoinToken>;
 
+/** What the cluster stores of a token's AWS credentials. See proof/access-keys.ts. */
+const AccessKeyVerifier = Type.Object({ sha256: Sha256, salt: Sha256 });
+export type AccessKeyVerifier = Value<typeof AccessKeyVerifier>;
+
 export const ApiToken = Type.Object({
   ...common,
   sha256: Sha256,
   scope: Scope,
   /** Absent: of all. */
   tenant: Type.Optional(TenantName),
+  accessKey: Type.Optional(AccessKeyVerifier),
 });
 export type ApiToken = Value<typeof ApiToken>;
 

@@ -1,13 +1,16 @@
 /** Makes, replaces and revokes tokens. Their texts are told once, to whoever asked, and kept nowhere. */
+import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
 import { newToken } from '../../os/new-token.ts';
 import type { Tables } from '../../state/tables.ts';
 import { faultOf } from '../../state/tokens.ts';
 import type { TokenFault } from '../../state/types.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
@@ -20,6 +23,7 @@ export type KnownToken = Kept & { readonly state: TokenState };
 export type MadeToken = KnownToken & {
   /** What its bearer shows. */
   readonly text: string;
+  readonly accessKey?: AccessKey;
 };
 
 type Kept =
@@ -36,6 +40,7 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
 
 export interface TokenServiceDependencies {
   readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;
@@ -69,6 +74,10 @@ export class TokenService {
       !isTenant(this.#deps.tables, request.tenant)
     )
       return unknownTenant(request.tenant);
+    if (request.kind === 'api' && request.aws) {
+      const supported = requireFeature('lambda', this.#deps);
+      if (!supported.ok) return supported;
+    }
     return this.#put(request, by, null);
   }
 
@@ -84,7 +93,7 @@ export class TokenService {
     const common = { name, ttlMs: expiresAtMs === null ? null : expiresAtMs - createdAtMs };
     const request: TokenRequest =
       known.kind === 'api'
-        ? { ...common, kind: 'api', ...rightsOf(known.token) }
+        ? { ...common, kind: 'api', ...rightsOf(known.token), ...(known.token.accessKey && { aws: true }) }
         : { ...common, kind: 'join', role: known.token.role, uses: known.token.uses };
     return this.#put(request, by, id);
   }
@@ -109,9 +118,18 @@ export class TokenService {
       expiresAtMs: request.ttlMs === null ? null : now + request.ttlMs,
       revokedAtMs: null,
     };
+    const aws = request.kind === 'api' && request.aws ? issueAccessKey(text) : null;
     const made: Kept =
       request.kind === 'api'
-        ? { kind: 'api', token: { ...common, sha256: apiTokenHash(text), ...rightsOf(request) } }
+        ? {
+            kind: 'api',
+            token: {
+              ...common,
+              sha256: apiTokenHash(text),
+              ...rightsOf(request),
+              ...(aws && { accessKey: aws.verifier }),
+            },
+          }
         : {
             kind: 'join',
             token: { ...common, key: joinKey(text), role: request.role, uses: request.uses, used: 0 },
@@ -124,7 +142,7 @@ export class TokenService {
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok)
       return fail({ code: 'CONFLICT', message: 'such a token is there already; ask again' });
-    return succeed({ ...this.#know(made), text });
+    return succeed({ ...this.#know(made), text, ...(aws && { accessKey: aws.key }) });
   }
 
   #find(id: TokenId): KnownToken | null {

@@ -119,7 +119,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
 }
 
 function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>): TokenRequest {
-  const foreign = (kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant'] as const)).find(
+  const foreign = (kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant', 'aws'] as const)).find(
     (key) => body[key] !== undefined,
   );
   if (foreign !== undefined)
@@ -128,7 +128,13 @@ function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>
   const common = { name: body.name ?? 'unnamed', ttlMs: seconds === null ? null : seconds * 1000 };
   if (kind === 'api') {
     const { scope: may = 'submit', tenant } = body;
-    return { ...common, kind, scope: may, ...(tenant !== undefined && { tenant }) };
+    return {
+      ...common,
+      kind,
+      scope: may,
+      ...(tenant !== undefined && { tenant }),
+      ...(body.aws && { aws: true }),
+    };
   }
   return { ...common, kind, role: body.role ?? 'voter', uses: body.uses === undefined ? 1 : body.uses };
 }

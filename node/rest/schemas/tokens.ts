@@ -38,6 +38,9 @@ export const TokenBody = Type.Object(
       ...TenantName,
       description: 'For api: whose things alone it may touch; of all when absent.',
     }),
+    aws: Type.Optional(
+      Type.Boolean({ description: 'For api: also issue an access key for AWS Lambda clients.' }),
+    ),
     role: Type.Optional({
       ...MemberRole,
       description: 'For join: what nodes become by it; voter when absent.',
@@ -83,6 +86,12 @@ export type TokenJson = Static<typeof Token>;
 const Made = named('NewToken', {
   ...Token.properties,
   token: Type.String({ description: 'What its bearer shows. It is told this once, and kept nowhere.' }),
+  aws_access_key_id: Type.Optional(
+    Type.String({ description: 'Present if the token was created with `aws`.' }),
+  ),
+  aws_secret_access_key: Type.Optional(
+    Type.String({ description: 'The secret of the access key. Shown only once.' }),
+  ),
 });
 export type MadeTokenJson = Static<typeof Made>;
 
@@ -137,6 +146,10 @@ export function presentToken(known: KnownToken): TokenJson {
 export const presentMade = (made: MadeToken): MadeTokenJson => ({
   ...presentToken(made),
   token: made.text,
+  ...(made.accessKey && {
+    aws_access_key_id: made.accessKey.id,
+    aws_secret_access_key: made.accessKey.secret,
+  }),
 });
 
 export const AuditQuery = Type.Object({

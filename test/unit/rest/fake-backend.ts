@@ -230,6 +230,7 @@ export class FakeBackend implements RestBackend {
     this.bearers.set(token, succeed(principal));
     return { authorization: `Bearer ${token}` };
   }
+  accessKey: RestBackend['accessKey'] = async () => fail('UNKNOWN_TOKEN');
   bearer: RestBackend['bearer'] = async (token) => this.bearers.get(token) ?? fail('UNKNOWN_TOKEN');
   nodePrincipal(id: string | null) {
     const scope = this.scopes.get(id ?? 'node-a');

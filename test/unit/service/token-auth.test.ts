@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { TokenAuthenticator } from '../../../node/service/token-auth.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { Tables } from '../../../node/state/tables.ts';
+import { issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -123,4 +124,18 @@ test('whoever floods with wrong tokens is asked to wait before it is waited for,
   await settled();
   apply(row(PEER, 'a late one'));
   assert.equal((await late).ok, true);
+});
+
+test('an access key needs its whole id, and expires with its token', async () => {
+  const { bearers, apply, clock } = setUp();
+  const { key, verifier } = issueAccessKey('with a key');
+  const ask = (id: string) => bearers.accessKey(id, async () => {});
+  apply(put('with a key', { accessKey: verifier, tenant: 'acme', expiresAtMs: clock.nowMs() + 1000 }));
+  apply(put('without a key'));
+  const known = await ask(key.id);
+  assert.deepEqual(known.ok && [known.value.secret, known.value.principal.tenant], [key.secret, 'acme']);
+  for (const id of [key.id.slice(0, 18).padEnd(50, '0'), issueAccessKey('without a key').key.id, 'AKIA'])
+    assert.deepEqual(await ask(id), fail('UNKNOWN_TOKEN'));
+  await clock.advance(1000);
+  assert.deepEqual(await ask(key.id), fail('EXPIRED'));
 });

@@ -14,6 +14,7 @@ function setUp() {
   let commits = true;
   const service = new TokenService({
     tables,
+    board: new Map(),
     clock,
     random: systemRandom,
     propose: async (command) =>
@@ -96,4 +97,14 @@ test('tokens that hold are bounded; those that are over make room', async () => 
   granted(await service.create(JOIN, 'root'));
   clock.advance(1_000);
   granted(await service.create(API, 'root'));
+});
+
+test('an access key is refused below its feature level', async () => {
+  const { service, tables } = setUp();
+  const made = await service.create(
+    { kind: 'api', name: 'ci', scope: 'submit', ttlMs: null, aws: true },
+    'root',
+  );
+  assert.equal(!made.ok && made.error.code, 'CONFLICT');
+  assert.deepEqual(tables.tokens.apiTokens(), []);
 });
