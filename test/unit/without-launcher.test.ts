@@ -9,3 +9,5 @@ await import('./isolation/view.test.ts');
 await import('./worker/deployed-run.test.ts');
 await import('./worker/run-files.test.ts');
 await import('./worker/run-settings.test.ts');
+await import('./worker/resident.test.ts');
+await import('./worker/borrowed-run.test.ts');

@@ -10,6 +10,7 @@ import type { Clock, Logger } from '../../lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { readMemoryBytes } from '../../os/procfs.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
+import type { ProcessListener, ResidentProcess } from '../instances/process-port.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { openIsolation } from '../isolation/open-isolation.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
@@ -35,6 +36,8 @@ import {
 } from './executor.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { killAttempt } from './reaper.ts';
+import { launchResident } from './resident/launch-resident.ts';
+import { readNodeMemory } from './resident/usage.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
@@ -77,6 +80,7 @@ interface Ready extends WorkspaceServices {
 }
 
 export class ProcessExecutor implements Executor {
+  readonly readMemory = readNodeMemory;
   readonly #options: ProcessExecutorOptions;
   readonly #searchPath: string;
   readonly #deps: ProcessExecutorDependencies;
@@ -231,6 +235,15 @@ export class ProcessExecutor implements Executor {
     this.#starts[launched.value.isWarm ? 'warm' : 'cold'] += 1;
     pool?.refill(order);
     return launched;
+  }
+
+  launchResident(
+    order: LaunchOrder,
+    listener: ProcessListener,
+    kill: AbortSignal,
+  ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
+    if (this.#ready === null) throw new Error('the launcher was not started');
+    return launchResident(order, listener, kill, { ...this.#ready, starts: this.#starts });
   }
 
   /** A process that stands ready for runs like this one; null when there can be none. */
