@@ -20,7 +20,7 @@ export const waitOf = (run: Run): readonly number[] => {
 export function pastOf(run: Run): readonly PastRun[] {
   const tookMs = timeOf(run.finished_at) - timeOf(run.assigned_at);
   if (run.purpose !== 'run' || Number.isNaN(tookMs)) return [];
-  const { choice, ways, tenant, priority, requires } = run;
+  const { choice, ways, tenant, priority, requires, prefers, spread, cpus, memory_bytes: memoryBytes } = run;
   const spec = {
     ...{ id: run.run_id, taskId: run.task_id, command: run.command, inputSize: run.input_size },
     ...{ parameters: null, droppedParameters: null, secrets: [], idempotencyKey: null, measure: null },
@@ -35,6 +35,11 @@ export function pastOf(run: Run): readonly PastRun[] {
     createdAtMs: timeOf(run.created_at),
     ...{ tenant, priority },
     ...(requires.length > 0 && { requires }),
+    ...(prefers.length > 0 && { prefers }),
+    ...(spread && { spread }),
+    ...((cpus !== 1 || memoryBytes !== null) && {
+      needs: { cpus, ...(memoryBytes !== null && { memoryBytes }) },
+    }),
   };
   return [{ run: createRun(spec, null), tookMs: Math.max(0, tookMs) }];
 }
@@ -53,13 +58,16 @@ export const domainsOf = ({ id: node, llc, labels, drained }: Worker): readonly 
       });
 
 /** What tenants and functions may have now. */
-export async function rulesOf(client: ApiClient): Promise<ReplayDependencies> {
+export async function rulesOf(client: ApiClient, members: readonly Worker[]): Promise<ReplayDependencies> {
   const { tenants } = await client.get('/tenants');
   const { tasks } = await firstTasks(client);
   const byName = new Map(tenants.map((tenant) => [tenant.name, tenant]));
   const functions = new Map(tasks.map((task) => [keyOfFunction(task), task.max_running]));
   const byId = new Map(tasks.map((task) => [task.task_id, task]));
+  const memory = new Map(members.map((member) => [member.id, member.memory_bytes]));
   return {
+    // A hypothetical node has enough memory for anything.
+    node: (id) => ({ memoryBytes: memory.get(id) ?? Number.MAX_SAFE_INTEGER }),
     tenants: {
       get: (name) => {
         const found = byName.get(name);

@@ -75,7 +75,7 @@ async function whatIf(flags: WhatIfFlags): Promise<void> {
     throw new CliError(EXIT.NOT_FOUND, 'no run is over yet, so there is nothing to replay');
   const now = members.flatMap(domainsOf);
   const then = changed(now, members, flags);
-  const rules = await rulesOf(client);
+  const rules = await rulesOf(client, members);
   const waited = runs.flatMap(waitOf).sort((left, right) => left - right);
   const byTenant = [...Map.groupBy(runs, ({ tenant }) => tenant)];
   const tenantWaitsMs = new Map(byTenant.map(([tenant, own]) => [tenant, own.flatMap(waitOf)]));

@@ -5,8 +5,15 @@ import { type IncomingHttpHeaders, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { PostFailure } from '../master/triggers/webhook-throttle.ts';
 import type { DialRules } from './dial-rules.ts';
+
+export interface PostFailure {
+  /** A clause that says why the event was not accepted. */
+  readonly message: string;
+  /** Absent if there was no response. */
+  readonly status?: number;
+  readonly retryAfterMs?: number | null;
+}
 
 const forbidden = (host: string): string =>
   `${host} is inside of a network: where that is meant, start the nodes with --allow-dial and its network`;

@@ -6,11 +6,12 @@
 import { gainOfJoining, type Yielding } from '../../predictor/sharing/joining.ts';
 import type { Known } from '../../predictor/sharing/together.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
-import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import { isAlone, type Placement } from '../state/lent-ways.ts';
-import type { Offers } from './capacity/offer-index.ts';
-import { costOn, type DomainOffer, hasLabels, keyOf, leastWays, waysOn } from './capacity/offers.ts';
+import { costOn, type DomainOffer, keyOf, leastWays, waysOn } from './capacity/offers.ts';
+import { type Demand, demandOf, type Queued } from './demand.ts';
 import type { Queue, Step } from './plan.ts';
+import { passingExceptWays, type Stack } from './stack.ts';
+import type { ClusterView, Kept } from './types.ts';
 
 /** So many runs are looked at, and for each so many domains: it is asked whenever a run ends. */
 const MOST_RUNS = 8;
@@ -20,51 +21,46 @@ export const FEW_DOMAINS = 64;
 /** Of what one run gets done: for less nobody is slowed down. */
 const LEAST_GAIN = 0.02;
 
-export interface OvercommitDependencies {
-  /** Null: nothing is known of it. */
-  readonly expected: (spec: RunSpec, cache: CacheGeometry) => Known | null;
+export interface OvercommitDependencies extends Pick<ClusterView, 'offers' | 'expected'> {
+  readonly stack: Stack;
 }
 
-export interface CrowdingPorts {
-  /** As they stand after each step. */
-  readonly offers: () => Pick<Offers, 'all'>;
-  readonly isOpen: (run: Run, offer: DomainOffer) => boolean;
-}
-
-type Holder = { readonly spec: RunSpec; readonly ways: number };
+type Holder = { readonly demand: Demand; readonly ways: number };
 
 export class Overcommit {
   readonly #deps: OvercommitDependencies;
   /** Runs that yield, by their domain and then by their ids. */
   readonly #there = new Map<string, Map<string, Holder>>();
   readonly #places = new Map<string, string>();
-  readonly #asked = new WeakMap<RunSpec, CacheGeometry & { readonly known: Known }>();
+  readonly #asked = new WeakMap<Demand, CacheGeometry & { readonly known: Known }>();
 
   constructor(dependencies: OvercommitDependencies) {
     this.#deps = dependencies;
   }
 
-  hold(spec: RunSpec, placement: Placement): void {
-    this.release(spec.id);
-    if (spec.yields !== true) return;
+  reserve(demand: Demand, placement: Placement): void {
+    this.unreserve(demand.id);
+    if (demand.yields !== true) return;
     const place = keyOf(placement);
     const there = this.#there.get(place) ?? new Map<string, Holder>();
-    there.set(spec.id, { spec, ways: placement.ways });
+    there.set(demand.id, { demand, ways: placement.ways });
     this.#there.set(place, there);
-    this.#places.set(spec.id, place);
+    this.#places.set(demand.id, place);
   }
 
-  release(runId: string): void {
-    const place = this.#places.get(runId);
+  unreserve(id: string): void {
+    if (this.#places.size === 0) return;
+    const place = this.#places.get(id);
     const there = place === undefined ? undefined : this.#there.get(place);
     if (place === undefined || there === undefined) return;
-    there.delete(runId);
-    this.#places.delete(runId);
+    there.delete(id);
+    this.#places.delete(id);
     if (there.size === 0) this.#there.delete(place);
   }
 
   /** Each run of the queue that starts, the next one first. Whoever takes a step has it held before the next one. */
-  *plan(queue: Queue, { offers, isOpen }: CrowdingPorts): Generator<Step, void> {
+  *plan<T extends Queued>(queue: Queue<T>, kept: Kept): Generator<Step<T>, void> {
+    const { offers, stack } = this.#deps;
     const runs = queue[Symbol.iterator]();
     // Found when somebody has use for them, and anew after each step.
     let open: readonly DomainOffer[] | null = null;
@@ -76,9 +72,10 @@ export class Overcommit {
         if (!this.#mayCrowd(run.spec)) continue;
         open ??= offers().all.filter((offer) => offer.freeCpus > 0 && openWaysOf(offer) > 0);
         if (open.length === 0) return;
-        const placement = this.#place(run.spec, open, (offer) => isOpen(run, offer));
+        const filters = stack.filters(demandOf(run), kept);
+        const placement = this.#place(run.spec, open, passingExceptWays(filters));
         if (placement === null) continue;
-        yield { run, placement };
+        yield { run, placement, offers: offers(), filters, scores: [], isOvercommitted: true };
         open = null;
       }
     } finally {
@@ -87,18 +84,18 @@ export class Overcommit {
   }
 
   /** Without any that yield nobody would make room for one that doesn't. */
-  #mayCrowd(spec: RunSpec): boolean {
-    if (spec.pinnedTo !== null || spec.purpose !== 'run' || isAlone(spec)) return false;
-    return spec.yields === true || this.#there.size > 0;
+  #mayCrowd(demand: Demand): boolean {
+    if (demand.purpose === 'benchmark' || demand.purpose === 'build' || isAlone(demand)) return false;
+    return demand.yields === true || this.#there.size > 0;
   }
 
   #place(
-    spec: RunSpec,
+    demand: Demand,
     open: readonly DomainOffer[],
     isOpen: (offer: DomainOffer) => boolean,
   ): Placement | null {
     const roomy = open
-      .filter((offer) => hasLabels(offer, spec) && leftBeside(offer, spec) >= 0)
+      .filter((offer) => leftBeside(offer, demand) >= 0)
       .toSorted((a, b) => shareOn(b) - shareOn(a));
     let left = MOST_DOMAINS;
     let best = { gain: LEAST_GAIN, placement: null as Placement | null };
@@ -106,32 +103,32 @@ export class Overcommit {
       if (left === 0) break;
       if (!isOpen(offer)) continue;
       left -= 1;
-      const gain = this.#gainOn(offer, spec);
-      if (gain > best.gain) best = { gain, placement: { ...offer, ways: waysBeside(offer, spec) } };
+      const gain = this.#gainOn(offer, demand);
+      if (gain > best.gain) best = { gain, placement: { ...offer, ways: waysBeside(offer, demand) } };
     }
     const { placement } = best;
     return placement && { node: placement.node, domain: placement.domain, ways: placement.ways };
   }
 
-  #gainOn(offer: DomainOffer, spec: RunSpec): number {
+  #gainOn(offer: DomainOffer, demand: Demand): number {
     const there = [...(this.#there.get(keyOf(offer))?.values() ?? [])].map(
-      (holder): Yielding => ({ ...this.#known(holder.spec, offer), ways: holder.ways }),
+      (holder): Yielding => ({ ...this.#known(holder.demand, offer), ways: holder.ways }),
     );
-    const promised = spec.yields === true ? null : keptBy(offer, spec);
-    return gainOfJoining(there, { ...this.#known(spec, offer), promised }, openWaysOf(offer));
+    const promised = demand.yields === true ? null : keptBy(offer, demand);
+    return gainOfJoining(there, { ...this.#known(demand, offer), promised }, openWaysOf(offer));
   }
 
   /**
    * As it was when it was first asked for: whenever a run ends it is asked for again, of all who are there. Of whom nothing
    * is known it is taken that it gains nothing from cache: its ways are promised to it.
    */
-  #known(spec: RunSpec, cache: CacheGeometry): Known {
+  #known(demand: Demand, cache: CacheGeometry): Known {
     const { ways, wayBytes } = cache;
-    const before = this.#asked.get(spec);
+    const before = this.#asked.get(demand);
     if (before?.ways === ways && before.wayBytes === wayBytes) return before.known;
     const slowdown = Array.from({ length: ways }, () => 1);
-    const known = this.#deps.expected(spec, cache) ?? { believed: { slowdown, quantiles: [] } };
-    this.#asked.set(spec, { ways, wayBytes, known });
+    const known = this.#deps.expected?.(demand, cache) ?? { believed: { slowdown, quantiles: [] } };
+    this.#asked.set(demand, { ways, wayBytes, known });
     return known;
   }
 }
@@ -139,17 +136,17 @@ export class Overcommit {
 const openWaysOf = ({ openWays, freeWays }: DomainOffer): number => openWays ?? freeWays;
 
 /** Ways that nobody else has for good once it is there. */
-const keptBy = (offer: DomainOffer, spec: RunSpec): number =>
-  spec.yields === true ? (offer.minWays ?? 1) : costOn(offer, spec, leastWays(spec));
+const keptBy = (offer: DomainOffer, demand: Demand): number =>
+  demand.yields === true ? (offer.minWays ?? 1) : costOn(offer, demand, leastWays(demand));
 
 /** Ways that are left when each that yields keeps the fewest that can be lent; below 0: it can't be there. */
-const leftBeside = (offer: DomainOffer, spec: RunSpec): number =>
-  openWaysOf(offer) - (offer.yielding ?? 0) * (offer.minWays ?? 1) - keptBy(offer, spec);
+const leftBeside = (offer: DomainOffer, demand: Demand): number =>
+  openWaysOf(offer) - (offer.yielding ?? 0) * (offer.minWays ?? 1) - keptBy(offer, demand);
 
 const shareOn = (offer: DomainOffer): number => openWaysOf(offer) / ((offer.yielding ?? 0) + 1);
 
 /** What it counts for: of one that yields an equal share, which is less than it wants. */
-function waysBeside(offer: DomainOffer, spec: RunSpec): number {
-  const wanted = waysOn(offer, leastWays(spec));
-  return spec.yields === true ? Math.max(1, Math.min(wanted, Math.floor(shareOn(offer)))) : wanted;
+function waysBeside(offer: DomainOffer, demand: Demand): number {
+  const wanted = waysOn(offer, leastWays(demand));
+  return demand.yields === true ? Math.max(1, Math.min(wanted, Math.floor(shareOn(offer)))) : wanted;
 }

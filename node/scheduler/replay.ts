@@ -10,10 +10,11 @@ import { Heap, type Heaped } from '../lib/heap.ts';
 import type { Placement } from '../state/lent-ways.ts';
 import { Offers } from './capacity/offer-index.ts';
 import { type DomainOffer, leastWays } from './capacity/offers.ts';
-import { planQueue } from './plan.ts';
 import { ConcurrencyLimits, type ConcurrencyLimitsDependencies } from './queue/concurrency-limits.ts';
 import { FairShare, type FairShareDependencies } from './queue/fair-share.ts';
-import { RunQueue, STARVATION_MS } from './queue/run-queue.ts';
+import { RunQueue } from './queue/run-queue.ts';
+import { Scheduler } from './scheduler.ts';
+import type { ClusterView } from './types.ts';
 
 /**
  * What a run would have asked for. None gives it fewer ways than keep it within its allowed slowdown, so that it would
@@ -34,7 +35,7 @@ export interface PastRun {
   readonly tookMs: number;
 }
 
-export interface ReplayDependencies extends ConcurrencyLimitsDependencies {
+export interface ReplayDependencies extends ConcurrencyLimitsDependencies, Pick<ClusterView, 'node'> {
   /** What they may have of a day isn't counted. */
   readonly tenants: Pick<FairShareDependencies['tenants'], 'get'>;
 }
@@ -62,7 +63,7 @@ interface Ending extends Heaped {
 export function replay(
   past: readonly PastRun[],
   domains: readonly DomainOffer[],
-  { tenants, tables }: ReplayDependencies,
+  { tenants, tables, ...cluster }: ReplayDependencies,
   policy: Policy = 'fsched',
 ): Replay {
   let nowMs = past[0]?.run.spec.createdAtMs ?? 0;
@@ -74,6 +75,7 @@ export function replay(
   const limits = new ConcurrencyLimits({ tables });
   const waiting = new RunQueue(shares, limits);
   const offers = new Offers(domains);
+  const scheduler = new Scheduler({}, { ...cluster, offers: () => offers, clock });
   const endings = new Heap<Ending>((left, right) => left.atMs < right.atMs);
   const byId = new Map(past.map((each) => [each.run.spec.id, each]));
   const tenantWaitsMs = new Map<string, number[]>(past.map(({ run }) => [tenantOf(run.spec), []]));
@@ -82,17 +84,19 @@ export function replay(
   const end = ({ past: { run, tookMs }, placement }: Ending): void => {
     shares.release(run.spec.id);
     limits.release(run.spec.id);
+    scheduler.unreserve(run.spec.id);
     offers.return(run.spec, placement);
     wayMs += placement.ways * tookMs;
   };
   const start = (): void => {
     const queue = waiting.queue(() => offers.mostWays);
-    for (const { run, placement } of planQueue(queue, offers, { nowMs, starvationMs: STARVATION_MS })) {
+    for (const { run, placement } of scheduler.plan(queue)) {
       const found = byId.get(run.spec.id);
       waiting.forget(run.spec.id);
       if (found === undefined) continue;
       shares.hold(run.spec, placement.ways);
       limits.hold(run.spec);
+      scheduler.reserve(run.spec, placement);
       tenantWaitsMs.get(tenantOf(found.run.spec))?.push(nowMs - run.spec.createdAtMs);
       endings.add({ atMs: nowMs + found.tookMs, past: found, placement, place: -1 });
     }

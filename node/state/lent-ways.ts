@@ -19,7 +19,10 @@ export interface Holder extends Placement {
   readonly alone?: boolean;
 }
 
-export const holderOf = (spec: RunSpec, { node, domain, ways }: Placement): Holder => ({
+export const holderOf = (
+  spec: Pick<RunSpec, 'sensitive' | 'yields' | 'measure'>,
+  { node, domain, ways }: Placement,
+): Holder => ({
   node,
   domain,
   ways,

@@ -4,6 +4,7 @@
  */
 
 import Type from 'typebox';
+import { Explanation } from './explanation.ts';
 import {
   Attempt,
   amount,
@@ -236,7 +237,9 @@ export const Assignment = Type.Object({
   term: Term,
   attempt: Attempt,
   atMs: moment(),
-  /** Why there, and what other nodes lacked. Absent: some member was of an older version. */
+  /** Why this node was chosen. Needs the feature `reasonCodes`. */
+  explanation: Type.Optional(Explanation),
+  /** The same as text, written only without that feature. */
   reason: Type.Optional(sentence()),
 });
 /** Where a run is placed. `term` and `attempt` fence it. */

@@ -1,17 +1,19 @@
 /**
  * npm run bench:placement [-- --domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
  * What it takes to decide which run comes next and where: runs end one after the other, and the queue goes on. Queue,
- * shares, limits and index are those of production; left out are the log, preferences, and the words of why there.
+ * shares, limits, plugins and index are those of production; the log, node health and explanations are left out.
+ * Times are CPU time.
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { systemClock } from '../../node/os/adapters.ts';
 import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
 import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
-import { planQueue, type Step } from '../../node/scheduler/plan.ts';
+import type { Step } from '../../node/scheduler/plan.ts';
 import { ConcurrencyLimits } from '../../node/scheduler/queue/concurrency-limits.ts';
 import { FairShare } from '../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../node/scheduler/queue/run-queue.ts';
+import { Scheduler } from '../../node/scheduler/scheduler.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { nameOfFunction } from '../../node/state/task-versions.ts';
 import type { Run } from '../../protocols/schema/run.ts';
@@ -37,6 +39,11 @@ const { values } = parseArgs({
     json: { type: 'string' },
   },
 });
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
 
 const offerOf = (index: number): DomainOffer => ({
   node: `n${String(Math.floor(index / DOMAINS_A_NODE)).padStart(5, '0')}`,
@@ -68,7 +75,9 @@ class Cluster {
   });
   readonly #waiting = new RunQueue(this.#shares, this.#limits);
   readonly #offers: Offers;
-  readonly #running: Step[] = [];
+  readonly #scheduler = new Scheduler({}, { offers: () => this.#offers, clock: systemClock });
+  readonly #kept = new Set<string>();
+  readonly #running: Pick<Step, 'run' | 'placement'>[] = [];
   #made: Run[] = [];
 
   constructor(domains: number, tenants: number, random: Prng) {
@@ -95,14 +104,15 @@ class Cluster {
 
   /** Starts what fits. @returns how many */
   plan(): number {
-    const options = { nowMs: Date.now(), starvationMs: 10_000 };
+    if (this.#kept.size > 0) this.#kept.clear();
     let placed = 0;
     const queue = this.#waiting.queue(() => this.#offers.mostWays);
-    for (const step of planQueue(queue, this.#offers, options)) {
+    for (const step of this.#scheduler.plan(queue, this.#kept)) {
       this.#waiting.leave(step.run.spec.id);
       this.#shares.hold(step.run.spec, step.placement.ways);
       this.#limits.hold(step.run.spec);
-      this.#running.push(step);
+      this.#scheduler.reserve(step.run.spec, step.placement);
+      this.#running.push({ run: step.run, placement: step.placement });
       placed += 1;
     }
     return placed;
@@ -118,6 +128,7 @@ class Cluster {
     const { run, placement } = ended;
     this.#shares.release(run.spec.id);
     this.#limits.release(run.spec.id);
+    this.#scheduler.unreserve(run.spec.id);
     this.#waiting.forget(run.spec.id);
     this.#offers.return(run.spec, placement);
   }
@@ -130,19 +141,19 @@ function measure(
 ): { readonly decisionUs: number; readonly submissionUs: number } {
   const cluster = new Cluster(domains, Number(values.tenants), prng(Number(values.seed)));
   cluster.make(queued + WARM_UP + DECISIONS + domains * WAYS);
-  const begun = performance.now();
+  const begun = cpuMs();
   cluster.submit(queued);
-  const submissionUs = ((performance.now() - begun) * 1000) / queued;
+  const submissionUs = ((cpuMs() - begun) * 1000) / queued;
   cluster.submit(cluster.plan());
   const decide = (count: number): number => {
-    const from = performance.now();
+    const from = cpuMs();
     for (let placed = 0; placed < count; ) {
       cluster.end();
       const started = cluster.plan();
       placed += started;
       cluster.submit(started);
     }
-    return ((performance.now() - from) * 1000) / count;
+    return ((cpuMs() - from) * 1000) / count;
   };
   decide(WARM_UP);
   return { decisionUs: decide(DECISIONS), submissionUs };

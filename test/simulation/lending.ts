@@ -8,7 +8,8 @@ import type { Restoration } from '../../node/consensus/types.ts';
 import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
 import { type DomainOffer, offersOf } from '../../node/scheduler/capacity/offers.ts';
 import { PendingPlacements } from '../../node/scheduler/capacity/pending-placements.ts';
-import { planQueue, type Step } from '../../node/scheduler/plan.ts';
+import type { Step } from '../../node/scheduler/plan.ts';
+import { Scheduler } from '../../node/scheduler/scheduler.ts';
 import { decodeCommand, encodeCommand } from '../../node/state/commands.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { Tables } from '../../node/state/tables.ts';
@@ -212,8 +213,9 @@ export class LendingMachine implements SimMachine {
     };
   }
 
-  #plan(queue: readonly Run[], nowMs: number): readonly Step[] {
-    return [...planQueue(queue, new Offers(this.#domains()), { nowMs, starvationMs: STARVATION })];
+  #plan(queue: readonly Run[], nowMs: number): readonly Step<Run>[] {
+    const cluster = { offers: () => new Offers(this.#domains()), clock: { nowMs: () => nowMs } };
+    return [...new Scheduler({ starvationMs: STARVATION }, cluster).plan(queue)];
   }
 
   #domains(): DomainOffer[] {

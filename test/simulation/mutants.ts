@@ -31,7 +31,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a plan lends the ways of one step to the next again',
     file: 'node/scheduler/plan.ts',
-    find: 'offers.lend(spec, placement);',
+    find: 'offers.lend(demand, placement);',
     replace: '',
     from: 23,
   },

@@ -7,6 +7,7 @@
 
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type Assignment,
@@ -16,7 +17,7 @@ import {
   type Run,
   type RunSpec,
 } from '../../../protocols/schema/run.ts';
-import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Consensus, NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
@@ -24,15 +25,18 @@ import { freeWaysOf } from '../../scheduler/capacity/cluster-capacity.ts';
 import { OfferCache } from '../../scheduler/capacity/offer-cache.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { type Pending, PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
+import { type Demand, demandOf } from '../../scheduler/demand.ts';
+import { describeExplanation } from '../../scheduler/explanation-text.ts';
 import { PoisonRunDetector } from '../../scheduler/filters/poison-runs.ts';
-import { RuntimeFilter } from '../../scheduler/filters/runtime.ts';
-import { FEW_DOMAINS, type OvercommitDependencies } from '../../scheduler/overcommit.ts';
-import { type ExplainedStep, Placer } from '../../scheduler/placer.ts';
+import { NodeHealth } from '../../scheduler/node-health.ts';
+import { FEW_DOMAINS } from '../../scheduler/overcommit.ts';
+import type { Step } from '../../scheduler/plan.ts';
 import { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits.ts';
 import { DequeueRate } from '../../scheduler/queue/dequeue-rate.ts';
 import { FairShare } from '../../scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../scheduler/queue/run-queue.ts';
-import { SlowNodes } from '../../scheduler/scores/slow-nodes.ts';
+import { Scheduler } from '../../scheduler/scheduler.ts';
+import type { ClusterView } from '../../scheduler/types.ts';
 import type { Placement } from '../../state/lent-ways.ts';
 import { createRun } from '../../state/run-lifecycle.ts';
 import type { Tables } from '../../state/tables.ts';
@@ -40,19 +44,15 @@ import { keyOfFunction } from '../../state/task-versions.ts';
 import type { ApplyResult } from '../../state/types.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import type { TenantView } from '../access/tenant-service.ts';
-import { NodeFitness } from '../functions/node-fitness.ts';
 import { type Propose, unavailable } from '../propose.ts';
+import { Admission, type AdmissionOptions } from './admission.ts';
 import { BlockedRuns } from './blocked-runs.ts';
+import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
+import { USUAL_INTERPRETERS } from './submission.ts';
 
 /** The queue is looked at this often even if nothing seems to have changed: suspicions end by time. */
 const PUMP_PERIOD_MS = 500;
-
-/**
- * So much of what others leave of the queue a tenant may have: whoever comes next finds room, however many runs one
- * hands in (dynamic thresholds; Choudhury and Hahne, 1998).
- */
-const QUEUE_SHARE = 0.75;
 
 /** Why a run has no place yet. */
 export interface Wait {
@@ -64,10 +64,6 @@ export interface Wait {
   readonly turnInMs?: number;
 }
 
-export interface SchedulingLoopOptions {
-  readonly queueLimit: number;
-}
-
 export interface SchedulingLoopDependencies {
   readonly self: NodeId;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
@@ -77,7 +73,7 @@ export interface SchedulingLoopDependencies {
   readonly propose: Propose;
   readonly term: () => number;
   /** What is known of a run on a cache; null: nothing. */
-  readonly expected: OvercommitDependencies['expected'];
+  readonly expected: NonNullable<ClusterView['expected']>;
   /** Why a run has to wait for its dependencies to be built; null if it does not. */
   readonly awaitsBuild?: (spec: RunSpec) => string | null;
   /** Why no new run is accepted now; null if it is. */
@@ -88,22 +84,21 @@ export interface SchedulingLoopDependencies {
 }
 
 export class SchedulingLoop {
-  readonly #options: SchedulingLoopOptions;
+  readonly demands: Demands;
+  readonly #options: AdmissionOptions;
   readonly #deps: SchedulingLoopDependencies;
   readonly #pending = new PendingPlacements();
-  readonly #misfits: RuntimeFilter;
-  readonly #fitness: NodeFitness;
-  readonly #slow: SlowNodes;
+  readonly #health: NodeHealth;
+  readonly #admission: Admission;
   readonly #suspects: PoisonRunDetector;
   readonly #shares: FairShare;
   readonly #limits: ConcurrencyLimits;
   readonly #waiting: RunQueue;
   readonly #deferred: BlockedRuns;
   readonly #drain: DequeueRate;
-  readonly #book: OfferCache;
-  readonly #placer: Placer;
-  /** Second attempts at runs that aren't over. */
-  readonly #rivals = new Set<string>();
+  readonly #offers: OfferCache;
+  readonly #scheduler: Scheduler;
+  readonly #nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
   /** Domains that run empty for somebody, as the last plan left them. */
   readonly #kept = new Set<string>();
   /** Whether that plan would find the same now. */
@@ -112,44 +107,66 @@ export class SchedulingLoop {
   #pumpDue = false;
   #running = false;
 
-  constructor(options: SchedulingLoopOptions, dependencies: SchedulingLoopDependencies) {
+  constructor(options: AdmissionOptions, dependencies: SchedulingLoopDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#misfits = new RuntimeFilter(dependencies.clock);
-    this.#fitness = new NodeFitness(dependencies);
-    this.#slow = new SlowNodes(dependencies);
+    this.#health = new NodeHealth(USUAL_INTERPRETERS, dependencies);
     this.#shares = new FairShare({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
     this.#limits = new ConcurrencyLimits(dependencies);
     this.#waiting = new RunQueue(this.#shares, this.#limits);
     const suspects = new PoisonRunDetector({
       ...dependencies,
-      offers: () => this.#book.current(),
-      hasOther: (run, than) => this.#placer.hasOther(run, than),
+      fitsOther: (demand, than) => this.#scheduler.fitsOther(demand, than),
+      hasOther: (run, than) => this.#scheduler.feasible(demandOf(run), than) !== null,
     });
     this.#suspects = suspects;
     const holds = (run: Run): string | null =>
       suspects.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
     this.#deferred = new BlockedRuns({ ...dependencies, holds, onReady: (run) => this.#follow(run) });
     this.#drain = new DequeueRate(dependencies.clock);
-    this.#book = new OfferCache({ ...dependencies, pending: this.#pending.lent });
-    this.#placer = new Placer({
-      ...dependencies,
-      ...{ misfits: this.#misfits, fitness: this.#fitness, slow: this.#slow, suspects },
-      offers: () => this.#book.current(),
-      credit: (node) => this.#creditOf(node),
+    this.#offers = new OfferCache({ ...dependencies, pending: this.#pending.lent });
+    const { tables, board, clock, expected } = dependencies;
+    this.#scheduler = new Scheduler(
+      {},
+      {
+        clock,
+        expected,
+        health: this.#health,
+        poison: suspects,
+        nameOf: this.#nameOf,
+        offers: () => this.#offers.current(),
+        node: (id) => board.get(id)?.notice,
+        profiles: (taskId) => tables.profiles(taskId),
+        credit: (node) => this.#creditOf(node),
+      },
+    );
+    this.#admission = new Admission(options, {
+      tables,
+      queued: () => this.queueLength(),
+      queuedWithin: (tenant) => this.#queuedWithin(tenant),
+    });
+    this.demands = new Demands({
+      scheduler: this.#scheduler,
+      shares: this.#shares,
+      pending: this.#pending,
+      pump: () => {
+        this.pump();
+        return this.#kept;
+      },
+      changed: (node) => {
+        this.#touch(node);
+        this.#pumpSoon();
+      },
     });
   }
 
   start(): void {
     this.#running = true;
     for (const run of this.#deps.tables.activeRuns()) this.#follow(run);
-    this.#book.start();
-    for (const { notice } of this.#deps.tables
-      .members()
-      .flatMap(({ id }) => this.#deps.board.get(id) ?? [])) {
-      this.#misfits.heard(notice);
-      this.#fitness.update(notice);
-    }
+    this.#offers.start();
+    const { tables, board } = this.#deps;
+    for (const { notice } of tables.members().flatMap(({ id }) => board.get(id) ?? []))
+      this.#health.heard(notice);
     this.#stops = [
       this.#deps.tables.onApplied((command, result) => this.#onApplied(command, result)),
       this.#deps.board.onHeard((notice) => this.#onHeard(notice)),
@@ -165,7 +182,7 @@ export class SchedulingLoop {
 
   /** The LLC domains of the members that are heard, with what is free. */
   domains(): readonly DomainOffer[] {
-    return this.#book.current().all;
+    return this.#offers.current().all;
   }
 
   /**
@@ -174,16 +191,13 @@ export class SchedulingLoop {
    */
   mayMove(run: Run, from: NodeId): boolean {
     const { unfit = [], spec } = run;
-    if (spec.purpose === 'benchmark' || spec.pinnedTo !== null || unfit.length + 1 >= MAX_UNFIT) return false;
-    const isOther = ({ node, takesRuns }: DomainOffer): boolean =>
-      takesRuns !== false && node !== from && !unfit.includes(node);
-    return this.domains().some(isOther);
+    if (spec.purpose === 'benchmark' || unfit.length + 1 >= MAX_UNFIT) return false;
+    return this.#scheduler.hasOther(spec, new Set([from, ...unfit]));
   }
 
   /** What must be mended on other nodes; null: nothing. */
   get trouble(): string | null {
-    const nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
-    return this.#misfits.trouble(nameOf);
+    return this.#health.runtimes.trouble(this.#nameOf);
   }
 
   /** What the runs of a tenant have, and how many wait, with those of its parts. */
@@ -203,7 +217,7 @@ export class SchedulingLoop {
     const ahead = this.#waiting.ahead(spec.id);
     if (ahead === null) return null;
     const limit = this.#shares.obstacle(spec) ?? this.#limits.obstacle(spec);
-    const { why: lack, hasChance } = this.#placer.whyNot(run);
+    const { why: lack, hasChance } = this.#scheduler.whyNot(demandOf(run));
     const why = limit ?? lack;
     const paceMs = this.#waiting.partyOf(spec.id)?.paceMs(this.#deps.clock.monotonicMs());
     return paceMs && hasChance ? { ahead, why, turnInMs: (ahead + 1) * paceMs } : { ahead, why };
@@ -220,15 +234,7 @@ export class SchedulingLoop {
 
   /** How many more runs of the tenant `admit` would queue now. */
   queueRoom(tenant: string): number {
-    const { tenants } = this.#deps.tables;
-    const lineage = lineageOf(tenant);
-    const free = this.#options.queueLimit - this.queueLength();
-    const own = this.#queuedWithin(lineage[0] ?? tenant);
-    const share = tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
-    const quotas = lineage.map(
-      (name) => (tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - this.#queuedWithin(name),
-    );
-    return Math.max(0, Math.min(free, share, ...quotas));
+    return this.#admission.room(tenant);
   }
 
   /** Commits a new run, placed or waiting. */
@@ -238,16 +244,9 @@ export class SchedulingLoop {
     const candidate = createRun(spec, null);
     const assignment =
       spec.after === undefined && !this.#deps.awaitsBuild?.(spec) ? this.#placeNow(candidate) : null;
-    const full = assignment ? null : this.#fullQueueOf(spec);
+    const full = assignment ? null : this.#admission.refusal(tenantOf(spec));
     const retryAfterSeconds = this.#drain.retryAfterSeconds(this.#options.queueLimit);
     if (full !== null) return fail({ code: 'QUEUE_FULL', message: full, retryAfterSeconds });
-    if (!assignment && this.queueLength() >= this.#options.queueLimit) {
-      return fail({
-        code: 'QUEUE_FULL',
-        message: `the queue is full (${this.#options.queueLimit} runs wait for cache ways); try again later or add a node`,
-        retryAfterSeconds,
-      });
-    }
     const pending = { spec, assignment, isNew: true };
     const outcome = await this.#proposeFor(pending, { type: 'run-create', spec, assignment });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -257,37 +256,31 @@ export class SchedulingLoop {
     return succeed(run);
   }
 
-  /**
-   * Commits a second attempt at a run, on another node, if there is a place for it that nobody waits for. Of one that
-   * isn't committed nothing is left.
-   */
-  async race({ assignment, unfit = [] }: Run, spec: RunSpec): Promise<boolean> {
-    if (assignment === null) return false;
-    const { node } = assignment;
-    const candidate = { ...createRun(spec, null), unfit: [...unfit, node] };
-    const own = this.#placeNow(candidate);
-    // It is what is left where no other node takes runs.
-    if (own?.node === node) this.#touch(node);
-    if (own === null || own.node === node) return false;
-    const pending = { spec, assignment: own, isNew: true };
-    const outcome = await this.#proposeFor(pending, { type: 'run-create', spec, assignment: own });
+  /** Commits a new run only if it can start now on a node other than `except`. */
+  async startElsewhere(candidate: Run, except: NodeId): Promise<boolean> {
+    const assignment = this.#placeNow(candidate);
+    // Undo the plan: soft filters fall back to that node when no other takes runs.
+    if (assignment?.node === except) this.#touch(except);
+    if (assignment === null || assignment.node === except) return false;
+    const { spec } = candidate;
+    const outcome = await this.#proposeFor(
+      { spec, assignment, isNew: true },
+      { type: 'run-create', spec, assignment },
+    );
     return outcome.ok && outcome.value.ok;
   }
 
-  /** Why no more runs of its tenant may wait; null: this one may. */
-  #fullQueueOf(spec: RunSpec): string | null {
-    for (const name of lineageOf(tenantOf(spec))) {
-      const most = this.#deps.tables.tenants.get(name)?.limits.queued ?? null;
-      if (most !== null && this.#queuedWithin(name) >= most)
-        return `${name} may have ${most} runs that wait, and has them: try again later`;
-    }
-    if (this.#deps.tables.tenants.isEmpty) return null;
-    const [whole = ''] = lineageOf(tenantOf(spec));
-    const own = this.#queuedWithin(whole);
-    const left = this.#options.queueLimit - (this.queueLength() - own);
-    return own < QUEUE_SHARE * left
-      ? null
-      : `${own} runs of ${whole} wait, and what is left of the queue is for other tenants: try again later`;
+  /** Releases a run that ended through a command for another run. */
+  retire(run: Run): void {
+    this.#follow(run);
+    this.#over(run.spec.id);
+  }
+
+  /** Stops an attempt on its node. Its ways stay allocated until the node confirms. */
+  abort({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): void {
+    if (assignment === null) return;
+    this.#offers.cancelled({ spec, assignment });
+    this.#deps.dispatcher.cancel(assignment.node, spec.id, assignment);
   }
 
   /**
@@ -299,15 +292,15 @@ export class SchedulingLoop {
     this.#isSettled = true;
     this.#kept.clear();
     if (this.#waiting.size === 0) return;
-    const offers = this.#book.current();
+    const offers = this.#offers.current();
     const queue = looksForStarving ? this.#waiting.queue() : this.#waiting.queue(() => offers.mostWays);
-    for (const step of this.#placer.plan(queue, this.#kept)) this.#assign(step);
+    for (const step of this.#scheduler.plan(queue, this.#kept)) this.#assign(step);
     // Of many domains not each time that a run ends.
     if (looksForStarving || offers.size <= FEW_DOMAINS)
-      for (const step of this.#placer.planCrowded(this.#waiting.queue(), this.#kept)) this.#assign(step);
+      for (const step of this.#scheduler.overcommit(this.#waiting.queue(), this.#kept)) this.#assign(step);
   }
 
-  #assign(step: ExplainedStep): void {
+  #assign(step: Step<Run>): void {
     const assignment = this.#assignment(step);
     const { spec } = step.run;
     const pending = { spec, assignment, isNew: false };
@@ -326,22 +319,22 @@ export class SchedulingLoop {
     this.pump();
     if ((this.#shares.obstacle(candidate.spec) ?? this.#limits.obstacle(candidate.spec)) !== null)
       return null;
-    const [step] = this.#placer.plan([candidate], new Set(this.#kept));
+    const [step] = this.#scheduler.plan([candidate], new Set(this.#kept));
     return step === undefined ? null : this.#assignment(step);
   }
 
   /** Some things end by time alone: that a node was heard, that it is left alone, that runs may overtake another. */
   #lookAgain(): void {
-    this.#book.lookForSilent();
+    this.#offers.lookForSilent();
     this.#isSettled = false;
     this.#deferred.look();
-    this.#slow.look();
+    this.#health.slow.look();
     this.pump(true);
   }
 
   /** What the node has, or what is lent of it, is no longer as it was. */
   #touch(node: NodeId): void {
-    this.#book.touch(node);
+    this.#offers.touch(node);
     this.#isSettled = false;
   }
 
@@ -349,7 +342,6 @@ export class SchedulingLoop {
   #follow(run: Run): void {
     const { spec, assignment } = run;
     if (assignment !== null) this.#touch(assignment.node);
-    if (spec.rivalOf !== undefined && isPlaced(run)) this.#rivals.add(spec.id);
     if (isTerminal(run)) this.#waiting.forget(spec.id);
     else this.#waiting.see(run);
     if (this.#pending.has(spec.id)) return;
@@ -362,14 +354,18 @@ export class SchedulingLoop {
     this.#isSettled = false;
   }
 
-  #assignment({ run, placement, reason }: ExplainedStep): Assignment {
+  #assignment(step: Step<Run>): Assignment {
+    const { run, placement } = step;
+    const explanation = this.#scheduler.explain(step);
     return {
       ...placement,
       term: this.#deps.term(),
       attempt: run.attempts + 1,
       // The run may be of a master whose clock is ahead.
       atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
-      reason,
+      ...(supports(this.#deps.tables.featureLevel, 'reasonCodes')
+        ? { explanation }
+        : { reason: describeExplanation(explanation, run.spec) }),
     };
   }
 
@@ -392,15 +388,15 @@ export class SchedulingLoop {
     }
   }
 
-  #hold(spec: RunSpec, placement: Placement): void {
+  #hold(spec: Demand, placement: Placement): void {
     this.#shares.hold(spec, placement.ways);
-    this.#placer.hold(spec, placement);
+    this.#scheduler.reserve(spec, placement);
     this.#limits.hold(spec);
   }
 
   #release(runId: string): void {
     this.#shares.release(runId);
-    this.#placer.release(runId);
+    this.#scheduler.unreserve(runId);
     this.#limits.release(runId);
   }
 
@@ -408,10 +404,7 @@ export class SchedulingLoop {
     if (!result.ok) return;
     if (command.type === 'member-put' || command.type === 'member-admit') this.#touch(command.member.id);
     if (command.type === 'member-remove' || command.type === 'member-drain') this.#touch(command.id);
-    if (command.type === 'member-remove') {
-      this.#misfits.heard({ node: command.id });
-      this.#fitness.remove(command.id);
-    }
+    if (command.type === 'member-remove') this.#health.remove(command.id);
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
@@ -426,35 +419,19 @@ export class SchedulingLoop {
       if (run.state === 'queued') this.#pumpSoon();
       return;
     }
-    this.#noteFitness(command, run);
-    if (command.type === 'run-cancel' && run?.assignment) {
-      this.#book.cancelled(run);
-      this.#deps.dispatcher.cancel(run.assignment.node, runId, run.assignment);
+    if (run !== undefined) {
+      this.#health.observe(command, run);
+      if (command.type === 'run-cancel') this.abort(run);
+      this.#follow(run);
     }
-    if (run !== undefined) this.#follow(run);
     if (!run || isTerminal(run)) this.#over(runId);
-    if (run && isTerminal(run)) this.#endRace(run);
     this.#pumpSoon();
   }
 
   #over(runId: string): void {
-    this.#rivals.delete(runId);
     this.#deps.dispatcher.forget(runId);
     this.#deferred.over(runId);
     this.#suspects.forget(runId);
-  }
-
-  /** The attempt that has lost is ended on its node. */
-  #endRace({ spec, rival }: Run): void {
-    if (rival === undefined || !this.#rivals.has(rival.runId)) return;
-    const second = this.#deps.tables.run(rival.runId);
-    if (second === undefined) return;
-    this.#follow(second);
-    this.#over(rival.runId);
-    const loser = rival.beaten === undefined ? second : { spec, assignment: rival.beaten };
-    if (loser.assignment === null) return;
-    this.#book.cancelled(loser);
-    this.#deps.dispatcher.cancel(loser.assignment.node, loser.spec.id, loser.assignment);
   }
 
   #limitsChanged(taskId: string): void {
@@ -469,23 +446,9 @@ export class SchedulingLoop {
     this.#pumpSoon();
   }
 
-  #noteFitness(command: Command, run: Run | undefined): void {
-    const node = run?.assignment?.node;
-    if (run === undefined || node === undefined) return;
-    if (command.type === 'run-requeue' && command.unfit === true) {
-      this.#deps.logger.warn({ run: run.spec.id, node, reason: command.reason }, 'node can not start a run');
-      this.#misfits.add(run, node);
-    }
-    if (command.type === 'run-finish' && command.state === 'succeeded') {
-      this.#misfits.ran(run, node);
-      this.#slow.ran(run, node);
-    }
-  }
-
   #onHeard(notice: CapacityNotice): void {
-    this.#book.heard(notice);
-    this.#fitness.update(notice);
-    this.#misfits.heard(notice);
+    this.#offers.heard(notice);
+    this.#health.heard(notice);
     this.#isSettled = false;
     this.#pumpSoon();
   }

@@ -4,9 +4,10 @@
  * so none is carried out twice unasked. Who waits comes first: there is a second attempt only where a place is left.
  */
 
-import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
+import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
 import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
+import { createRun } from '../../state/run-lifecycle.ts';
 import type { Tables } from '../../state/tables.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
@@ -18,8 +19,8 @@ const LEAST_MS = 5_000;
 const AT_ONCE = 8;
 
 export interface SpeculationDependencies {
-  readonly tables: Pick<Tables, 'members' | 'activeRuns' | 'runTimes' | 'profiles'>;
-  readonly scheduler: Pick<SchedulingLoop, 'race'>;
+  readonly tables: Pick<Tables, 'run' | 'onApplied' | 'activeRuns' | 'runTimes' | 'profiles'>;
+  readonly scheduler: Pick<SchedulingLoop, 'startElsewhere' | 'retire' | 'abort'>;
   readonly vault: Pick<SecretService, 'open' | 'seal'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,6 +34,8 @@ interface Straggler {
 
 export class Speculation {
   readonly #deps: SpeculationDependencies;
+  /** Ids of the speculative attempts in progress. */
+  readonly #active = new Set<string>();
   #stop: Cancel | null = null;
   #isBusy = false;
 
@@ -41,12 +44,37 @@ export class Speculation {
   }
 
   start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => void this.#look());
+    const { tables, clock } = this.#deps;
+    for (const run of tables.activeRuns()) this.#follow(run);
+    const stopTimer = clock.every(PERIOD_MS, () => void this.#look());
+    const unsubscribe = tables.onApplied((command, { ok }) => {
+      const id = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
+      const run = ok && id !== null ? tables.run(id) : undefined;
+      if (run !== undefined) this.#follow(run);
+    });
+    this.#stop = () => {
+      stopTimer();
+      unsubscribe();
+    };
   }
 
   stop(): void {
     this.#stop?.();
     this.#stop = null;
+  }
+
+  /** When a run with two attempts ends, stops the attempt that lost. */
+  #follow(run: Run): void {
+    const { tables, scheduler } = this.#deps;
+    const { spec, rival } = run;
+    if (spec.rivalOf !== undefined && isPlaced(run)) this.#active.add(spec.id);
+    if (!isTerminal(run)) return;
+    this.#active.delete(spec.id);
+    if (rival === undefined || !this.#active.delete(rival.runId)) return;
+    const second = tables.run(rival.runId);
+    if (second === undefined) return;
+    scheduler.retire(second);
+    scheduler.abort(rival.beaten === undefined ? second : { spec, assignment: rival.beaten });
   }
 
   async #look(): Promise<void> {
@@ -88,15 +116,18 @@ export class Speculation {
     // They are sealed for the one run that they are of.
     const opened = vault.open(`run ${spec.id}`, spec.secrets);
     const sealed = opened.ok ? await vault.seal(`run ${id}`, opened.value) : opened;
-    if (!sealed.ok || this.#stop === null) return;
-    const isMade = await scheduler.race(run, {
+    if (!sealed.ok || this.#stop === null || run.assignment === null) return;
+    const second = {
       ...spec,
       id,
       secrets: sealed.value,
       idempotencyKey: null,
       createdAtMs: clock.nowMs(),
       rivalOf: { runId: spec.id, expectedMs },
-    });
-    if (isMade) logger.info({ run: spec.id, rival: id, expectedMs }, 'run raced');
+    };
+    const { node } = run.assignment;
+    const candidate = { ...createRun(second, null), unfit: [...(run.unfit ?? []), node] };
+    if (await scheduler.startElsewhere(candidate, node))
+      logger.info({ run: spec.id, rival: id, expectedMs }, 'run raced');
   }
 }

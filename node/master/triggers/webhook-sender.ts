@@ -13,11 +13,12 @@ import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts
 import type { RunHistory } from '../../history/run-history.ts';
 import { type BackOffRange, backOff, spread } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
+import type { PostFailure } from '../../net/http-post.ts';
 import type { Tables } from '../../state/tables.ts';
 import { type Tracing, traced } from '../../tracing/tracing.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
-import { type PostFailure, WebhookThrottle } from './webhook-throttle.ts';
+import { WebhookThrottle } from './webhook-throttle.ts';
 
 const PERIOD_MS = 1_000;
 /** Requests to one webhook at a time. */

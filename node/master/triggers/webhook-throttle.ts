@@ -1,13 +1,7 @@
 /** Pauses a webhook whose endpoint asks for fewer requests. Held in memory, so a new master tries once more. */
-import type { Clock } from '../../lib/ports.ts';
 
-export interface PostFailure {
-  /** A clause that says why the event was not accepted. */
-  readonly message: string;
-  /** Absent if there was no response. */
-  readonly status?: number;
-  readonly retryAfterMs?: number | null;
-}
+import type { Clock } from '../../lib/ports.ts';
+import type { PostFailure } from '../../net/http-post.ts';
 
 /** Standard Webhooks recommends throttling after these. */
 const OVERLOADED: ReadonlySet<unknown> = new Set([429, 502, 504]);

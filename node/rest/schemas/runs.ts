@@ -17,6 +17,7 @@ import {
   RunState,
 } from '../../../protocols/schema/run.ts';
 import { TenantName, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { nodeReason } from '../../scheduler/explanation-text.ts';
 import type { RunPage, RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
@@ -397,7 +398,7 @@ export const presentRunDetail = (view: RunView): RunDetailJson => ({
   ...presentRun(view),
   waits: presentWait(view),
   ways_reason: whyWays(view.run),
-  node_reason: view.run.assignment?.reason ?? null,
+  node_reason: nodeReason(view.run),
   receipt: presentReceipt(view),
   race: presentRace(view.run),
   rival_of: view.run.spec.rivalOf?.runId ?? null,

@@ -6,7 +6,6 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
 import { silenceMs } from '../../membership/pace.ts';
 import { type Holder, holderOf, LentWays } from '../../state/lent-ways.ts';
 import type { Tables } from '../../state/tables.ts';
@@ -18,10 +17,13 @@ const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
   readonly tables: Pick<Tables, 'lent' | 'member' | 'members' | 'isDrained'>;
-  readonly board: Pick<CapacityBoard, 'get' | 'fresh'>;
+  readonly board: {
+    get(node: NodeId): { readonly notice: CapacityNotice; readonly heardAtMs: number } | undefined;
+    fresh(withinMs: number): readonly CapacityNotice[];
+  };
   /** What is about to be lent. */
   readonly pending: Pick<LentWays, 'on'>;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 export class OfferCache {

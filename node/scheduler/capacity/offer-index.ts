@@ -2,20 +2,12 @@
  * The offers of all nodes in order, so that the best one for a run is found without a look at each. Domains on which a
  * run costs the same number of ways stand on one shelf, by what they have free. An offer that changes moves by itself.
  */
+
 import type { NodeId } from '../../consensus/types.ts';
 import { isSharing, type Placement } from '../../state/lent-ways.ts';
+import type { WayDemand } from '../demand.ts';
 import { Level, type Slot } from './offer-level.ts';
-import {
-  type Demand,
-  type DomainOffer,
-  hasLabels,
-  isFit,
-  leastWays,
-  lendOf,
-  poolCost,
-  returnOf,
-  waysOn,
-} from './offers.ts';
+import { type DomainOffer, isFit, leastWays, lendOf, poolCost, returnOf, waysOn } from './offers.ts';
 
 interface Shelf extends Pick<DomainOffer, 'ways' | 'minWays'> {
   /** By free ways. */
@@ -81,6 +73,18 @@ export class Offers {
     return this.#byNode.get(node)?.offers ?? NO_OFFERS;
   }
 
+  /** The offer behind a placement that this index returned. */
+  at({ node, domain }: Pick<Placement, 'node' | 'domain'>): DomainOffer {
+    const offer = this.on(node).find((each) => each.domain === domain);
+    if (offer === undefined) throw new Error(`node ${node} offers no LLC domain ${domain}`);
+    return offer;
+  }
+
+  some(accepts: IsOpen): boolean {
+    for (const { offers } of this.#byNode.values()) if (offers.some(accepts)) return true;
+    return false;
+  }
+
   /** Instead of what that node had. */
   put(node: NodeId, offers: readonly DomainOffer[]): void {
     const stock = this.#byNode.get(node) ?? { offers: [], slots: [] };
@@ -91,12 +95,12 @@ export class Offers {
   }
 
   /** The run has its place until it is returned, or the offers of that node are put anew. */
-  lend(demand: Demand, placement: Placement): void {
+  lend(demand: WayDemand, placement: Placement): void {
     this.#change(placement, (offer) => lendOf(offer, demand, placement.ways));
   }
 
   /** The run that had its place there is over. */
-  return(demand: Demand, placement: Placement): void {
+  return(demand: WayDemand, placement: Placement): void {
     this.#change(placement, (offer) => returnOf(offer, demand, placement.ways));
   }
 
@@ -104,7 +108,7 @@ export class Offers {
    * Best fit: of the domains with room, the one that keeps the fewest ways free; then most free CPUs. Where none has all the ways that are wanted, one that has as many as are needed gives what it has.
    * @param isOpen whether the run may go there
    */
-  place(demand: Demand, isOpen: IsOpen = ALL): Placement | null {
+  place(demand: WayDemand, isOpen: IsOpen = ALL): Placement | null {
     const { ways } = demand;
     const best = this.#find(demand, ways, isOpen);
     if (best !== null) return { node: best.node, domain: best.domain, ways: waysOn(best, ways) };
@@ -113,14 +117,13 @@ export class Offers {
     return scarce && { node: scarce.node, domain: scarce.domain, ways: scarce.freeWays };
   }
 
-  #find(demand: Demand, ways: number, isOpen: IsOpen): DomainOffer | null {
+  #find(demand: WayDemand, ways: number, isOpen: IsOpen): DomainOffer | null {
     const fits: IsOpen = (offer) => isFit(offer, demand, ways) && isOpen(offer);
     return demand.pinnedTo ? this.#pinned(demand, fits) : this.#best(demand, ways, fits);
   }
 
   /** Where the run would fit soonest: the domain that it may go to and that has the most ways free. */
-  nearest(demand: Demand, isOpen: IsOpen = ALL): DomainOffer | null {
-    const mayGo: IsOpen = (offer) => offer.takesRuns !== false && hasLabels(offer, demand) && isOpen(offer);
+  nearest(demand: WayDemand, mayGo: IsOpen): DomainOffer | null {
     if (demand.pinnedTo) return this.#pinned(demand, mayGo);
     let nearest: DomainOffer | null = null;
     let missing = Number.POSITIVE_INFINITY;
@@ -137,7 +140,7 @@ export class Offers {
   }
 
   /** Of each shelf a domain each of up to `count` nodes where the run could start now: those with the most ways free. */
-  roomiest(demand: Demand, count: number, isOpen: IsOpen): DomainOffer[] {
+  roomiest(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
     const least = leastWays(demand);
     const found = new Map<NodeId, DomainOffer>();
     for (const shelf of this.#shelves.values()) {
@@ -154,13 +157,13 @@ export class Offers {
     return [...found.values()];
   }
 
-  #pinned({ pinnedTo }: Demand, isOpen: IsOpen): DomainOffer | null {
+  #pinned({ pinnedTo }: WayDemand, isOpen: IsOpen): DomainOffer | null {
     if (pinnedTo === null) return null;
     const offer = this.on(pinnedTo.node).find(({ domain }) => domain === pinnedTo.domain);
     return offer !== undefined && isOpen(offer) ? offer : null;
   }
 
-  #best(demand: Demand, ways: number, fits: IsOpen): DomainOffer | null {
+  #best(demand: WayDemand, ways: number, fits: IsOpen): DomainOffer | null {
     let best: DomainOffer | null = null;
     let least = Number.POSITIVE_INFINITY;
     const sharing = isSharing(demand);

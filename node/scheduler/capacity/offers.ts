@@ -8,11 +8,11 @@
  */
 
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
+import type { WayDemand } from '../demand.ts';
 
 /** What an LLC domain has for the next run. */
 export interface DomainOffer {
@@ -41,9 +41,6 @@ export interface DomainOffer {
 
 /** Of a domain among those of all nodes. */
 export const keyOf = ({ node, domain }: Pick<DomainOffer, 'node' | 'domain'>): string => `${node} ${domain}`;
-
-export type Demand = Pick<RunSpec, 'ways' | 'pinnedTo' | 'sensitive' | 'measure' | 'requires'> &
-  Partial<Pick<RunSpec, 'choice'>>;
 
 /** Pools have these limits on every node. */
 const LIMITS = DEFAULT_POOL_LIMITS;
@@ -128,7 +125,7 @@ const poolWays = (sharing: number, minWays: number): number =>
  * What one more run takes of the free ways; infinite where the pool is full.
  * @param ways that it shall have
  */
-export function costOn(domain: DomainOffer, demand: Demand, ways = demand.ways): number {
+export function costOn(domain: DomainOffer, demand: WayDemand, ways = demand.ways): number {
   return isSharing(demand) ? poolCost(domain.sharing, domain.minWays) : waysOn(domain, ways);
 }
 
@@ -144,24 +141,20 @@ export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: numb
 }
 
 /** Where ways are scarce it is content with these: they surely keep it within the slowdown that is allowed. */
-export const leastWays = ({ ways, choice }: Pick<Demand, 'ways' | 'choice'>): number =>
+export const leastWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
   Math.min(ways, choice?.needed ?? ways);
-
-/** Whether its node is good for what the run requires. */
-export const hasLabels = ({ labels = [] }: DomainOffer, { requires = [] }: Demand): boolean =>
-  requires.every((label) => labels.includes(label));
 
 /**
  * Whether the run could start there now.
  * @param ways that it shall have
  */
-export function isFit(domain: DomainOffer, demand: Demand, ways = demand.ways): boolean {
+export function isFit(domain: DomainOffer, demand: WayDemand, ways = demand.ways): boolean {
   if (domain.freeCpus < 1 || domain.freeWays < costOn(domain, demand, ways)) return false;
-  return hasLabels(domain, demand) && !(isAlone(demand) && domain.isBusy === true);
+  return !(isAlone(demand) && domain.isBusy === true);
 }
 
 /** The same domain once the run is there, with so many ways. */
-export function lendOf(domain: DomainOffer, demand: Demand, ways = demand.ways): DomainOffer {
+export function lendOf(domain: DomainOffer, demand: WayDemand, ways = demand.ways): DomainOffer {
   const alone = isAlone(demand);
   return {
     ...domain,
@@ -173,7 +166,7 @@ export function lendOf(domain: DomainOffer, demand: Demand, ways = demand.ways):
 }
 
 /** The same domain once the run is gone, which had so many ways. */
-export function returnOf(domain: DomainOffer, demand: Demand, ways: number): DomainOffer {
+export function returnOf(domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer {
   const alone = isAlone(demand);
   const sharing = (domain.sharing ?? 0) - (isSharing(demand) ? 1 : 0);
   const freeCpus = alone ? domain.cpus : domain.freeCpus + 1;

@@ -2,12 +2,13 @@
  * What the master has proposed for runs and the tables don't hold yet: that a run is placed, or that a new one waits. Of
  * two proposals in flight none gets what the other has.
  */
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { holderOf, LentWays, type Placement } from '../../state/lent-ways.ts';
+import type { Demand } from '../demand.ts';
 
 export interface Pending {
-  readonly spec: RunSpec;
+  readonly spec: Demand;
   /** Null: it shall wait. */
   readonly assignment: Placement | null;
   /** Whether the tables don't know it yet. */

@@ -23,6 +23,7 @@ export class Tally<Key> {
   }
 
   release(runId: string): void {
+    if (this.#held.size === 0) return;
     const held = this.#held.get(runId);
     if (held === undefined) return;
     this.#held.delete(runId);

@@ -16,7 +16,9 @@ import { quorum } from '../../consensus/configuration.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { ApplyResult } from '../../state/types.ts';
-import type { Offers } from '../capacity/offer-index.ts';
+import type { Demand } from '../demand.ts';
+import type { Filter } from '../types.ts';
+import { excluding } from './basic.ts';
 
 /** What kills does so within this time of its start. */
 const SOON_MS = 30_000;
@@ -42,7 +44,8 @@ export function culpritOf(node: NodeId, runs: readonly Run[]): Run | null {
 
 export interface PoisonRunDetectorDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  readonly offers: () => Offers;
+  /** Whether a node other than these has free ways for the demand now. */
+  readonly fitsOther: (demand: Demand, than: ReadonlySet<NodeId>) => boolean;
   /** Whether a node other than these could start the run. */
   readonly hasOther: (run: Run, than: ReadonlySet<NodeId>) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -94,17 +97,14 @@ export class PoisonRunDetector {
   }
 
   /** Nodes that a run is kept from: of what is wished for it, as much as there is room for. */
-  keptFrom(run: Run): ReadonlySet<NodeId> {
-    const deaths = deathsOf(run);
+  keptFrom(demand: Demand): ReadonlySet<NodeId> {
+    const { deaths = [] } = demand;
     if (deaths.length === 0) return NONE;
     const voters = this.#voters();
-    if (this.#sparesVoters(run.spec.id)) return new Set([...deaths, ...voters]);
+    if (this.#sparesVoters(demand.id)) return new Set([...deaths, ...voters]);
     const others = [...this.#placed].flatMap(([id, { node }]) => (this.#isSettled(id) ? [] : [node]));
     const wishes = [[...voters, ...others], voters, others].map((wish) => new Set([...deaths, ...wish]));
-    const offers = this.#deps.offers();
-    const hasRoom = (kept: ReadonlySet<NodeId>): boolean =>
-      offers.place(run.spec, ({ node }) => !kept.has(node)) !== null;
-    return wishes.find(hasRoom) ?? new Set(deaths);
+    return wishes.find((kept) => this.#deps.fitsOther(demand, kept)) ?? new Set(deaths);
   }
 
   #isSettled(runId: string): boolean {
@@ -129,3 +129,10 @@ function hangsOnEach({ id, configuration, progress }: ConsensusStatus): boolean 
   const there = voters.filter((voter) => voter === id || progress.get(voter)?.active === true);
   return there.length < voters.length && there.length <= quorum(configuration);
 }
+
+export const poisonRuns: Filter = {
+  kind: 'soft',
+  code: 'poison-run',
+  text: 'had to be spared, since a node died with it',
+  create: ({ poison }) => (poison ? { prepare: (demand) => excluding(poison.keptFrom(demand)) } : null),
+};

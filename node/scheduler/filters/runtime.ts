@@ -4,10 +4,12 @@
  * same program don't try there first for a while.
  */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
-import { USUAL_INTERPRETERS } from '../../master/runs/submission.ts';
+import type { Demand } from '../demand.ts';
+import type { Filter } from '../types.ts';
+import { excluding } from './basic.ts';
 
 /** Then one run tries again. */
 const AVOIDED_MS = 300_000;
@@ -28,11 +30,10 @@ export class RuntimeFilter {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #found = new Map<string, Misfit>();
   /** By interpreter: who says that it is missing, and until when that matters, since it has run elsewhere. */
-  readonly #told = new Map(
-    USUAL_INTERPRETERS.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]),
-  );
+  readonly #told: ReadonlyMap<string, { readonly nodes: Set<NodeId>; untilMs: number }>;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(interpreters: readonly string[], clock: Pick<Clock, 'monotonicMs'>) {
+    this.#told = new Map(interpreters.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]));
     this.#clock = clock;
   }
 
@@ -64,14 +65,17 @@ export class RuntimeFilter {
     }
   }
 
-  /** Nodes that the run goes to only if there is no other for it; first those where it is surest to fail. */
-  for({ spec, unfit }: Run): readonly ReadonlySet<NodeId>[] {
-    const program = programOf(spec);
-    const told = this.#told.get(program)?.nodes ?? NONE;
-    if (this.#found.size === 0 && unfit === undefined) return [told];
-    const now = this.#clock.monotonicMs();
+  /** Nodes that report the demand's interpreter as missing. */
+  lacking(demand: Demand): ReadonlySet<NodeId> {
+    return this.#told.get(programOf(demand))?.nodes ?? NONE;
+  }
+
+  /** Nodes that recently failed to start the demand's program. */
+  failing(demand: Demand): ReadonlySet<NodeId> {
+    if (this.#found.size === 0) return NONE;
+    const [program, now] = [programOf(demand), this.#clock.monotonicMs()];
     const found = [...this.#found.values()].filter((each) => each.program === program && each.untilMs > now);
-    return [told, new Set(unfit), new Set(found.map(({ node }) => node))];
+    return new Set(found.map(({ node }) => node));
   }
 
   /** What its operator must mend; null: nothing. */
@@ -90,6 +94,31 @@ export class RuntimeFilter {
 }
 
 /** As the command names it. */
-export const programOf = ({ command }: Pick<RunSpec, 'command'>): string =>
+export const programOf = ({ command }: Pick<Demand, 'command'>): string =>
   command.trim().split(/\s/, 1)[0] ?? '';
 const keyOf = (program: string, node: NodeId): string => `${node} ${program}`;
+
+export const interpreter: Filter = {
+  kind: 'soft',
+  code: 'interpreter',
+  text: 'could not start its program',
+  key: programOf,
+  create: ({ health }) =>
+    health ? { prepare: (demand) => excluding(health.runtimes.lacking(demand)) } : null,
+};
+
+export const alreadyTried: Filter = {
+  kind: 'soft',
+  code: 'already-tried',
+  text: 'had an earlier attempt',
+  create: () => ({ prepare: ({ unfit }) => (unfit === undefined ? null : excluding(new Set(unfit))) }),
+};
+
+export const startFailures: Filter = {
+  kind: 'soft',
+  code: 'start-failure',
+  text: 'could not start its program',
+  key: programOf,
+  create: ({ health }) =>
+    health ? { prepare: (demand) => excluding(health.runtimes.failing(demand)) } : null,
+};

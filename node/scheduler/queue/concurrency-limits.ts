@@ -2,10 +2,11 @@
  * How many runs of each function there are in the whole cluster at a time, and whether it may have more. All versions of
  * one name count together: a limit is for what a function uses, such as a database.
  */
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+
 import type { Task } from '../../../protocols/schema/task.ts';
 import { type FunctionKey, keyOfFunction, nameOfFunction } from '../../state/task-versions.ts';
 import { Tally } from '../capacity/tally.ts';
+import type { Demand } from '../demand.ts';
 
 export interface ConcurrencyLimitsDependencies {
   readonly tables: {
@@ -25,7 +26,7 @@ export class ConcurrencyLimits {
   }
 
   /** From now on a run has its place, or is about to. */
-  hold({ id, taskId }: Pick<RunSpec, 'id' | 'taskId'>): void {
+  hold({ id, taskId }: Pick<Demand, 'id' | 'taskId'>): void {
     const key = this.#keyOf(taskId);
     if (key !== null) this.#running.hold(id, key);
   }
@@ -35,7 +36,7 @@ export class ConcurrencyLimits {
   }
 
   /** The function of a run, if it has a limit. */
-  limited({ taskId }: Pick<RunSpec, 'taskId'>): FunctionKey | null {
+  limited({ taskId }: Pick<Demand, 'taskId'>): FunctionKey | null {
     const key = this.#keyOf(taskId);
     return key !== null && this.#tables.maxRunning(key) !== null ? key : null;
   }
@@ -45,7 +46,7 @@ export class ConcurrencyLimits {
   }
 
   /** Why no run like this may start now, whatever is free; null: it may. */
-  obstacle(spec: Pick<RunSpec, 'taskId'>): string | null {
+  obstacle(spec: Pick<Demand, 'taskId'>): string | null {
     const key = this.limited(spec);
     if (key === null || !this.isFull(key)) return null;
     return `${this.#running.of(key)} of ${this.#tables.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;

@@ -7,9 +7,10 @@
  * What a run will have is unknown when it starts, so ways that are held count for a moment more than they were held: of
  * two that begin together none gets all because it was asked first.
  */
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+
 import { lineageOf, type Tenant, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../lib/ports.ts';
+import type { Demand } from '../demand.ts';
 
 const AHEAD_MS = 1_000;
 const DAY_MS = 86_400_000;
@@ -63,7 +64,7 @@ export class FairShare {
   }
 
   /** From now on a run has ways, or is about to. */
-  hold(spec: Pick<RunSpec, 'id' | 'tenant'>, ways: number): void {
+  hold(spec: Pick<Demand, 'id' | 'tenant'>, ways: number): void {
     const known = this.#held.get(spec.id);
     if (known?.ways === ways) return;
     if (known !== undefined) this.release(spec.id);
@@ -110,7 +111,7 @@ export class FairShare {
   }
 
   /** Why no run like this may start now, whatever is free; null: it may. */
-  obstacle(spec: Pick<RunSpec, 'tenant' | 'ways'>, path = this.pathOf(tenantOf(spec))): string | null {
+  obstacle(spec: Pick<Demand, 'tenant' | 'ways'>, path = this.pathOf(tenantOf(spec))): string | null {
     for (const account of path) {
       const { name, runs, ways } = account;
       const limits = name === null ? undefined : this.#deps.tenants.get(name)?.limits;

@@ -3,17 +3,16 @@
  * (`shares.ts`), of a tenant's the most urgent, of equals the oldest. A function that may have so many at a time is
  * passed over while it has them.
  */
+
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isSharing } from '../../state/lent-ways.ts';
 import { leastWays } from '../capacity/offers.ts';
 import type { Unschedulable } from '../plan.ts';
+import { constraintKey } from '../stack.ts';
 import type { ConcurrencyLimits } from './concurrency-limits.ts';
 import type { FairShare } from './fair-share.ts';
 import { isBefore, TenantQueue, type Waiting, type Wish } from './tenant-queue.ts';
-
-/** A run that waited this long is no longer overtaken. */
-export const STARVATION_MS = 10_000;
 
 /** A run that isn't over. */
 interface Known {
@@ -191,12 +190,10 @@ export class RunQueue {
 }
 
 function wishOf(spec: RunSpec, limited: Wish['limited']): Wish {
-  const { pinnedTo, measure, requires, needs, sensitive } = spec;
   const least = leastWays(spec);
-  if (pinnedTo !== null || measure !== null || requires !== undefined || needs !== undefined) {
-    const demand = JSON.stringify([least, sensitive, pinnedTo, measure, requires, needs]);
-    return { ways: null, demand, limited };
-  }
+  const constraints = constraintKey(spec);
+  if (constraints !== null)
+    return { ways: null, demand: `${least} ${spec.sensitive} ${constraints}`, limited };
   return isSharing(spec)
     ? { ways: null, demand: `${least} in the pool`, limited }
     : { ways: least, demand: `${least}`, limited };

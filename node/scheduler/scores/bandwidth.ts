@@ -1,6 +1,44 @@
-/** What benchmarks tell of a run's traffic to and from memory. Pure. */
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+/**
+ * Sends a demand with heavy memory traffic to the node with the least (Distributed Intensity: Zhuravlev, Blagodurov and
+ * Fedorova, ASPLOS 2010).
+ */
+
 import type { Profile } from '../../../protocols/schema/task.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import { Tally } from '../capacity/tally.ts';
+import type { Demand } from '../demand.ts';
+import type { Score } from '../types.ts';
+
+/** Bytes per second that a server can supply to each of its CPUs at once. Lighter traffic is ignored. */
+const HEAVY = 1e9;
+/** Caps what a node's measurement can make one demand count for. */
+const HEAVIEST = 1e12;
+
+export const bandwidth: Score = {
+  kind: 'sampled',
+  code: 'memory-traffic',
+  text: 'had more memory traffic',
+  create: ({ profiles, node: statusOf }) => {
+    if (profiles === undefined || statusOf === undefined) return null;
+    const traffic = new Tally<NodeId>();
+    const trafficOf = (demand: Demand, node: NodeId, ways: number): number => {
+      const wayBytes = statusOf(node)?.domains?.[0]?.wayBytes ?? 0;
+      const needed = neededBandwidth(profiles(demand.taskId), demand, ways * wayBytes) ?? 0;
+      return needed < HEAVY ? 0 : Math.round(Math.min(needed, HEAVIEST));
+    };
+    const cost = (demand: Demand, node: NodeId): number => {
+      const perCpu = traffic.of(node) / Math.max(1, statusOf(node)?.cpus ?? 1);
+      return perCpu > 0 && trafficOf(demand, node, demand.ways) > 0 ? perCpu : 0;
+    };
+    return {
+      prepare: (demand) => (traffic.isEmpty ? null : ({ node }) => cost(demand, node)),
+      reserver: {
+        reserve: (demand, { node, ways }) => traffic.hold(demand.id, node, trafficOf(demand, node, ways)),
+        unreserve: (id) => traffic.release(id),
+      },
+    };
+  },
+};
 
 /**
  * Bytes a second that a run may need to and from memory with `cacheBytes` of cache, as was measured at the nearest input
@@ -8,7 +46,7 @@ import type { Profile } from '../../../protocols/schema/task.ts';
  */
 export function neededBandwidth(
   profiles: readonly Profile[],
-  { command, inputSize }: Pick<RunSpec, 'command' | 'inputSize'>,
+  { command, inputSize }: Pick<Demand, 'command' | 'inputSize'>,
   cacheBytes: number,
 ): number | null {
   const distance = (size: number): number => Math.abs(Math.log(Math.max(1, size) / Math.max(1, inputSize)));

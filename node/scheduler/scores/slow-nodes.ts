@@ -2,10 +2,12 @@
  * Nodes on which one run after the other takes much longer than it used to: they are hot, overrun by somebody else, or
  * their disk is dying. A program can make it look so, and therefore all that follows is that others are filled first.
  */
+
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Tables } from '../../state/tables.ts';
+import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';
 
 /** So many in a row are no chance, and too few to have changed what is usual. */
@@ -65,3 +67,13 @@ export class SlowNodes {
     for (const [node, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(node);
   }
 }
+
+export const slowNodes: Score = {
+  kind: 'exact',
+  code: 'slow-node',
+  text: 'had slowed down',
+  create: ({ health }) =>
+    health
+      ? { prepare: () => (health.slow.isEmpty ? null : ({ node }) => Number(health.slow.has(node))) }
+      : null,
+};

@@ -6,13 +6,14 @@ import fc from 'fast-check';
 import type { Lease, Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
-import { type Demand, type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
+import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
+import type { WayDemand } from '../../../node/scheduler/demand.ts';
 import { type Holder, LentWays } from '../../../node/state/lent-ways.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { specOf } from '../../builders/nouns.ts';
 import { freeWaysOf, Rig, take, watched } from '../llc/partitions-rig.ts';
 
-const place = (demand: Demand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
+const place = (demand: WayDemand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
 
 interface Held {
   readonly lease: Lease;

@@ -1,16 +1,11 @@
 /** The index finds what a look at all offers finds. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
-import {
-  costOn,
-  type Demand,
-  type DomainOffer,
-  isFit,
-  lendOf,
-  waysOn,
-} from '../../../node/scheduler/capacity/offers.ts';
+import { costOn, type DomainOffer, isFit, lendOf, waysOn } from '../../../node/scheduler/capacity/offers.ts';
+import type { WayDemand } from '../../../node/scheduler/demand.ts';
 import type { Placement } from '../../../node/state/lent-ways.ts';
 
 const NODES = ['a', 'b', 'c', 'd'];
@@ -26,7 +21,7 @@ const offer: fc.Arbitrary<DomainOffer> = fc
     isBusy: fc.boolean(),
   })
   .map(({ taken, ...rest }) => ({ ...rest, freeWays: Math.max(0, rest.ways - taken), wayBytes: 1, cpus: 4 }));
-const demand: fc.Arbitrary<Demand> = fc.record({
+const demand: fc.Arbitrary<WayDemand> = fc.record({
   ways: fc.integer({ min: 1, max: 14 }),
   sensitive: fc.boolean(),
   pinnedTo: fc.option(fc.record({ node: fc.constantFrom(...NODES), domain: fc.constantFrom(0, 1) }), {
@@ -36,7 +31,7 @@ const demand: fc.Arbitrary<Demand> = fc.record({
 });
 
 /** Those with the fewest ways left and the most free CPUs: any of them will do. */
-function best(wanted: Demand, offers: readonly DomainOffer[]): DomainOffer[] {
+function best(wanted: WayDemand, offers: readonly DomainOffer[]): DomainOffer[] {
   const { pinnedTo } = wanted;
   const isThere = (each: DomainOffer): boolean =>
     pinnedTo === null || (pinnedTo.node === each.node && pinnedTo.domain === each.domain);
@@ -57,7 +52,7 @@ test('the best fit is that of all offers, also after some were lent, changed or 
     fc.property(fc.array(offer), fc.array(demand), changes, (first, demands, later) => {
       let all = unique(first);
       const index = new Offers(all);
-      const check = (wanted: Demand): void => {
+      const check = (wanted: WayDemand): void => {
         const fits = best(wanted, all);
         const placement = index.place(wanted);
         const found = fits.find((each) => each.node === placement?.node && each.domain === placement.domain);
@@ -90,7 +85,7 @@ test('what runs give back is what they were lent, in whatever order they end', (
   fc.assert(
     fc.property(fc.array(fc.tuple(demand, fc.nat(5)), { maxLength: 30, size: 'max' }), (runs) => {
       const index = new Offers([quiet]);
-      const there: { readonly wanted: Demand; readonly placement: Placement }[] = [];
+      const there: { readonly wanted: WayDemand; readonly placement: Placement }[] = [];
       for (const [any, ending] of runs) {
         const wanted = { ...any, pinnedTo: null };
         const placement = index.place(wanted);
@@ -112,7 +107,7 @@ test('where no domain has all ways that are wanted, one with those that are need
     isBusy: true,
   });
   const choice = { needed: 4, ways: 8, expectedSlowdown: 1, atMost: 1.05, maxSlowdown: 1.05 };
-  const wanted: Demand = {
+  const wanted: WayDemand = {
     ...{ ways: 8, sensitive: true, pinnedTo: null, measure: null },
     choice: { ...choice, model: 'm', modelVersion: null },
   };

@@ -3,8 +3,8 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { offersOf } from '../../../node/scheduler/capacity/offers.ts';
-import { Overcommit } from '../../../node/scheduler/overcommit.ts';
-import { planQueue, type Step } from '../../../node/scheduler/plan.ts';
+import type { Step } from '../../../node/scheduler/plan.ts';
+import { Scheduler } from '../../../node/scheduler/scheduler.ts';
 import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
@@ -23,12 +23,17 @@ const yielding = (id: string, taskId: string, ways: number): RunSpec =>
 
 /** One domain, and what the master makes of a queue for it. */
 class Domain {
-  readonly #crowding = new Overcommit({
-    expected: ({ taskId }) => {
-      const slowdown = CURVES[taskId];
-      return slowdown === undefined ? null : { believed: { slowdown, quantiles: [] } };
+  readonly #scheduler = new Scheduler(
+    {},
+    {
+      offers: () => this.offers(),
+      clock: { nowMs: () => 0 },
+      expected: ({ taskId }) => {
+        const slowdown = CURVES[taskId];
+        return slowdown === undefined ? null : { believed: { slowdown, quantiles: [] } };
+      },
     },
-  });
+  );
   readonly #cpus: number;
   readonly running = new Map<string, { readonly spec: RunSpec; readonly holder: Holder }>();
 
@@ -47,23 +52,21 @@ class Domain {
   start(...specs: readonly RunSpec[]): Record<string, number> {
     const started: Record<string, number> = {};
     const waiting = new Map(specs.map((spec) => [spec.id, createRun(spec, null)]));
-    const take = ({ run, placement }: Step): void => {
+    const take = ({ run, placement }: Step<Run>): void => {
       const { spec } = run;
       waiting.delete(spec.id);
       started[spec.id] = placement.ways;
       this.running.set(spec.id, { spec, holder: holderOf(spec, placement) });
-      this.#crowding.hold(spec, placement);
+      this.#scheduler.reserve(spec, placement);
     };
-    for (const step of planQueue([...waiting.values()], this.offers(), { nowMs: 0, starvationMs: 1 }))
-      take(step);
-    const ports = { offers: () => this.offers(), isOpen: () => true };
-    for (const step of this.#crowding.plan([...waiting.values()] as Run[], ports)) take(step);
+    for (const step of this.#scheduler.plan([...waiting.values()])) take(step);
+    for (const step of this.#scheduler.overcommit([...waiting.values()])) take(step);
     return started;
   }
 
   end(id: string): void {
     this.running.delete(id);
-    this.#crowding.release(id);
+    this.#scheduler.unreserve(id);
   }
 }
 

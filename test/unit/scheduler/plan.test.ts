@@ -7,26 +7,54 @@ import {
   typicalDomain,
 } from '../../../node/scheduler/capacity/cluster-capacity.ts';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
-import { type Demand, type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
-import * as placement from '../../../node/scheduler/plan.ts';
+import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
+import type { WayDemand } from '../../../node/scheduler/demand.ts';
+import { NodeHealth } from '../../../node/scheduler/node-health.ts';
+import type { Queue } from '../../../node/scheduler/plan.ts';
 import { FairShare } from '../../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../../node/scheduler/queue/run-queue.ts';
+import { Scheduler } from '../../../node/scheduler/scheduler.ts';
+import { spread } from '../../../node/scheduler/scores/spread.ts';
+import { select } from '../../../node/scheduler/select.ts';
+import type { ClusterView, Cost } from '../../../node/scheduler/types.ts';
 import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
-import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import { Tables } from '../../../node/state/tables.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, shareOf, specOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { silentLogger } from '../../support/silent-logger.ts';
 import { spec } from '../state/fixtures.ts';
 
 function domain(node: string, freeWays: number, changes: Partial<DomainOffer> = {}): DomainOffer {
   return { node, domain: 0, ways: 16, wayBytes: 1, freeWays, cpus: 4, freeCpus: 4, ...changes };
 }
-const place = (demand: Demand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
-const planQueue = (
-  queue: placement.Queue,
+const place = (demand: WayDemand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
+function planQueue(
+  queue: Queue<Run>,
   domains: readonly DomainOffer[],
-  options: placement.PlanOptions,
-): readonly placement.Step[] => [...placement.planQueue(queue, new Offers(domains), options)];
+  options: Partial<ClusterView> & { nowMs: number; starvationMs: number },
+) {
+  const steps: { run: Run; placement: Holder }[] = [];
+  const offers = new Offers(domains);
+  const credit = (node: string): number =>
+    (options.credit?.(node) ?? 1000) - steps.filter(({ placement }) => placement.node === node).length;
+  const cluster = { ...options, credit, offers: () => offers, clock: { nowMs: () => options.nowMs } };
+  for (const { run, placement } of new Scheduler(options, cluster).plan(queue))
+    steps.push({ run, placement });
+  return steps;
+}
+const cheapest = (domains: readonly DomainOffer[], cost: Cost) =>
+  select(specOf({ ways: 1 }), new Offers(domains), () => true, [{ plugin: spread, test: cost }])?.node;
+function withoutRuby(node: string): NodeHealth {
+  const health = new NodeHealth(['ruby'], {
+    tables: new Tables(),
+    clock: new FakeClock(),
+    logger: silentLogger,
+  });
+  health.heard(noticeOf(node, { missingInterpreters: ['ruby'] }));
+  return health;
+}
 const anywhere = (ways: number) => specOf({ ways });
 const queuedRun = (id: string, ways: number, createdAtMs = 0): ReturnType<typeof createRun> =>
   createRun(spec(id, { ways, createdAtMs }), null);
@@ -319,8 +347,6 @@ test('of many domains all are looked at a few times a second, of few each time',
 
 describe('what a plan looks at', () => {
   test('of many runs that have no use for the room that there is, one; and at who waits behind them', () => {
-    const options = { nowMs: 0, starvationMs: 1, kindOf: ({ spec: { command } }: Run) => command };
-    const finds = ({ needs }: Pick<RunSpec, 'needs'>): boolean => needs === undefined;
     for (const wish of [{ command: 'ruby' }, { needs: { cpus: 9 } }]) {
       const tenants = { get: () => undefined, wayMsOn: () => 0 };
       const waiting = new RunQueue(new FairShare({ tenants, clock: new FakeClock() }));
@@ -328,11 +354,11 @@ describe('what a plan looks at', () => {
         waiting.put(createRun(spec(`r${run}`, { ways: 1, ...wish }), null));
       waiting.put(queuedRun('last', 1));
       const seen: string[] = [];
-      const unfitFor = ({ spec: { id, command } }: Run) => {
+      const keptFrom = ({ id }: { id: string }) => {
         seen.push(id);
-        return [new Set(command === 'ruby' ? ['idle'] : [])];
+        return new Set<string>();
       };
-      const rules = { ...options, unfitFor, room: { hasRoom: finds, couldHold: finds } };
+      const rules = { nowMs: 0, starvationMs: 1, health: withoutRuby('idle'), poison: { keptFrom } };
       const plan = () => planQueue(waiting.queue(), [domain('idle', 16), domain('full', 0)], rules);
       assert.deepEqual(
         plan().map(({ run }) => run.spec.id),
@@ -347,28 +373,25 @@ describe('what a plan looks at', () => {
   test('of many nodes where others are in its way a few, the emptiest among them', () => {
     const domains = Array.from({ length: 1000 }, (_, at) => domain(`n${at}`, at === 500 ? 12 : 8));
     const seen = new Set<string>();
-    const penaltyFor = () => (node: string) => (seen.add(node) && node === 'n500' ? 0.25 : 0.5);
-    const [step] = planQueue([queuedRun('r', 1)], domains, { nowMs: 0, starvationMs: 1, penaltyFor });
-    assert.equal(step?.placement.node, 'n500');
+    assert.equal(
+      cheapest(domains, ({ node }) => (seen.add(node) && node === 'n500' ? 1 : 2)),
+      'n500',
+    );
     assert.ok(seen.size < 20, `${seen.size}`);
   });
 });
 
 test('a node with many domains does not hide those where fewer are in the way', () => {
   const many = Array.from({ length: 24 }, (_, id) => domain('many', id === 0 ? 1 : 16, { domain: id }));
-  const options = {
-    nowMs: 0,
-    starvationMs: 1,
-    penaltyFor: () => (node: string) => (node === 'many' ? 0.5 : 0),
-  };
   assert.equal(
-    planQueue([queuedRun('r', 1)], [domain('one', 8), ...many], options)[0]?.placement.node,
+    cheapest([domain('one', 8), ...many], ({ node }) => Number(node === 'many')),
     'one',
   );
 });
 
 test('where something speaks against each node a run still leaves out the worst', () => {
-  const options = { nowMs: 0, starvationMs: 1, unfitFor: () => [new Set(['lacks']), new Set(['died'])] };
-  const [step] = planQueue([queuedRun('r', 1)], [domain('lacks', 1), domain('died', 16)], options);
+  const options = { nowMs: 0, starvationMs: 1, health: withoutRuby('lacks') };
+  const run = { ...createRun(spec('r', { ways: 1, command: 'ruby' }), null), unfit: ['died'] };
+  const [step] = planQueue([run], [domain('lacks', 1), domain('died', 16)], options);
   assert.equal(step?.placement.node, 'died');
 });

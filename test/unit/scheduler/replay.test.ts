@@ -62,3 +62,9 @@ test('runs that share a pool leave as much room as they found', () => {
   const { waitsMs, unplaced } = replay(sharing, [domain('a', 4)], FREE);
   assert.deepEqual([unplaced, waitsMs.every((ms) => ms === 0)], [0, true]);
 });
+
+test('CPU and memory reservations apply as they do on the master', () => {
+  const rules = { ...FREE, node: () => ({ memoryBytes: 2 ** 31 }) };
+  for (const needs of [{ cpus: 5 }, { memoryBytes: 2 ** 30 }])
+    assert.deepEqual(replay(steady(3, { ways: 1, needs }), [domain('a')], rules).waitsMs, [0, 1_000, 2_000]);
+});

@@ -1,9 +1,11 @@
 /** Which nodes can run a function or its build, judged by the runtimes and permissions that they gossip. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Tables } from '../../state/tables.ts';
+import type { Demand } from '../demand.ts';
+import type { Filter } from '../types.ts';
+import { excluding } from './basic.ts';
 
 type Capabilities = Pick<CapacityNotice, 'platforms' | 'allowsNetwork'>;
 
@@ -46,7 +48,7 @@ export class NodeFitness {
     this.#unfit = new WeakMap();
   }
 
-  unfitFor({ taskId, build }: Pick<RunSpec, 'taskId' | 'build'>): ReadonlySet<NodeId> {
+  unfitFor({ taskId, build }: Pick<Demand, 'taskId' | 'build'>): ReadonlySet<NodeId> {
     if (build !== undefined)
       return this.#select(({ platforms }) => platforms?.[build.runtime] !== build.platform);
     const task = this.#tables.task(taskId);
@@ -60,3 +62,11 @@ export class NodeFitness {
     return new Set([...this.#nodes].flatMap(([id, node]) => (matches(node) ? [id] : [])));
   }
 }
+
+export const platform: Filter = {
+  kind: 'soft',
+  code: 'platform',
+  text: 'lacked the runtime, environment or network access that it needs',
+  create: ({ health }) =>
+    health ? { prepare: (demand) => excluding(health.platforms.unfitFor(demand)) } : null,
+};

@@ -1,0 +1,64 @@
+/** Queue limits: whether another run may wait, for the cluster and for its tenant. */
+import { lineageOf } from '../../../protocols/schema/tenant.ts';
+import type { Tables } from '../../state/tables.ts';
+
+/**
+ * A tenant may fill this share of the queue space that others leave, so the next tenant always finds space (dynamic
+ * thresholds; Choudhury and Hahne, 1998).
+ */
+const QUEUE_SHARE = 0.75;
+
+export interface AdmissionOptions {
+  readonly queueLimit: number;
+}
+
+export interface AdmissionDependencies {
+  readonly tables: Pick<Tables, 'tenants'>;
+  /** Both counts include runs that are proposed but not yet committed. */
+  readonly queued: () => number;
+  readonly queuedWithin: (tenant: string) => number;
+}
+
+export class Admission {
+  readonly #limit: number;
+  readonly #deps: AdmissionDependencies;
+
+  constructor({ queueLimit }: AdmissionOptions, dependencies: AdmissionDependencies) {
+    this.#limit = queueLimit;
+    this.#deps = dependencies;
+  }
+
+  /** How many more runs of the tenant may wait. */
+  room(tenant: string): number {
+    const { tables, queued, queuedWithin } = this.#deps;
+    const lineage = lineageOf(tenant);
+    const free = this.#limit - queued();
+    const own = queuedWithin(lineage[0] ?? tenant);
+    const share = tables.tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
+    const quotas = lineage.map(
+      (name) => (tables.tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - queuedWithin(name),
+    );
+    return Math.max(0, Math.min(free, share, ...quotas));
+  }
+
+  /** Why no more runs of the tenant may wait; null if one may. */
+  refusal(tenant: string): string | null {
+    const { tables, queued, queuedWithin } = this.#deps;
+    const lineage = lineageOf(tenant);
+    for (const name of lineage) {
+      const most = tables.tenants.get(name)?.limits.queued ?? null;
+      if (most !== null && queuedWithin(name) >= most)
+        return `${name} may have ${most} runs that wait, and has them: try again later`;
+    }
+    const free = this.#limit - queued();
+    if (!tables.tenants.isEmpty) {
+      const [root = tenant] = lineage;
+      const own = queuedWithin(root);
+      if (own >= QUEUE_SHARE * (free + own))
+        return `${own} runs of ${root} wait, and what is left of the queue is for other tenants: try again later`;
+    }
+    return free > 0
+      ? null
+      : `the queue is full (${this.#limit} runs wait for cache ways); try again later or add a node`;
+  }
+}

@@ -1,0 +1,52 @@
+/** What the scheduler places: a request for CPUs, memory and cache ways, made for a run or an instance. */
+import type { BuildStep } from '../../protocols/schema/function.ts';
+import type { RunChoice } from '../../protocols/schema/run.ts';
+import type { RunOptions } from '../../protocols/schema/run-options.ts';
+import type { Measure } from '../../protocols/schema/task.ts';
+import type { NodeId } from '../consensus/types.ts';
+
+/** The part of a demand that the offer index reads. */
+export interface WayDemand {
+  /** Ways wanted. A smaller domain grants all of its ways. */
+  readonly ways: number;
+  /** How `ways` was chosen. When ways are scarce, `choice.needed` is enough. */
+  readonly choice?: RunChoice | null;
+  /** False if it gains nothing from cache and belongs in the shared pool. */
+  readonly sensitive: boolean;
+  /** Best effort: it shares its ways when there are too few for all. */
+  readonly yields?: true;
+  readonly pinnedTo: { readonly node: NodeId; readonly domain: number } | null;
+  /** Some profilers need a domain to themselves. */
+  readonly measure: Measure | null;
+}
+
+interface History {
+  /** Nodes on which it was already tried. */
+  readonly unfit?: readonly NodeId[];
+  /** Nodes that died soon after it started there. */
+  readonly deaths?: readonly NodeId[];
+}
+
+export interface Demand extends WayDemand, RunOptions, History {
+  /** Unique among runs and instances. */
+  readonly id: string;
+  readonly purpose: 'run' | 'instance' | 'benchmark' | 'build';
+  readonly tenant?: string;
+  readonly taskId: string;
+  readonly command: string;
+  readonly inputSize: number;
+  /** Present if `inputSize` is a guess, which selects no curve. */
+  readonly sizeGuess?: { readonly field: string | null };
+  readonly build?: BuildStep;
+  readonly createdAtMs: number;
+}
+
+/** A queue entry. A run record is one as it is, so planning copies nothing. */
+export interface Queued extends History {
+  readonly spec: Demand;
+}
+
+export const demandOf = ({ spec, unfit, deaths }: Queued): Demand =>
+  unfit === undefined && deaths === undefined
+    ? spec
+    : { ...spec, ...(unfit && { unfit }), ...(deaths && { deaths }) };

@@ -1,0 +1,66 @@
+/** Renders the scheduler's decisions as text. */
+import type { Explanation } from '../../protocols/schema/explanation.ts';
+import type { Needs } from '../../protocols/schema/fields.ts';
+import type { Run } from '../../protocols/schema/run.ts';
+import type { NodeId } from '../consensus/types.ts';
+import { formatBytes, plural } from '../lib/format.ts';
+import { isAlone } from '../state/lent-ways.ts';
+import { type DomainOffer, leastWays, waysOn } from './capacity/offers.ts';
+import type { ResourceReservations } from './capacity/resources.ts';
+import type { Demand } from './demand.ts';
+import { PLANNER_REASONS } from './explain.ts';
+import { PLUGINS } from './plugins.ts';
+
+const TEXTS = new Map([
+  ...Object.entries(PLANNER_REASONS),
+  ...PLUGINS.map(({ code, text }) => [code, text] as const),
+]);
+
+/** Why a run got its node. A record written below feature level 3 holds the text itself. */
+export const nodeReason = ({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): string | null =>
+  assignment?.explanation ? describeExplanation(assignment.explanation, spec) : (assignment?.reason ?? null);
+
+/** For example, "a had room for it; b, c had no CPU free". */
+export function describeExplanation({ node, code, others, omitted }: Explanation, demand: Demand): string {
+  if (code === 'pinned') return `its benchmark stays on one LLC domain of ${node}`;
+  const clauses = [{ code, nodes: [node] }, ...others].map((reason) => {
+    const text = TEXTS.get(reason.code) ?? `(${reason.code})`;
+    return `${reason.nodes.join(', ')} ${typeof text === 'string' ? text : text(demand)}`;
+  });
+  if (others.length === 0) clauses.push('no other node was heard');
+  if (omitted > 0) clauses.push(`nothing is kept of ${plural(omitted, 'other node')}`);
+  return clauses.join('; ');
+}
+
+/**
+ * What keeps a run from its place, as a clause.
+ * @param nearest where it would fit soonest; null: nowhere
+ */
+export function describeWait(
+  demand: Demand,
+  nearest: DomainOffer | null,
+  nameOf: (node: NodeId) => string,
+  room: Pick<ResourceReservations, 'freeCpus' | 'freeBytes'>,
+): string {
+  const { requires = [], needs } = demand;
+  if (nearest === null) {
+    const which = requires.length === 0 ? 'that it may go to' : `with the label ${requires.join(' and ')}`;
+    const rich = needs === undefined ? '' : ` and could give it ${formatNeeds(needs)}`;
+    return `no node ${which} takes runs now${rich}`;
+  }
+  const { node, domain, freeWays } = nearest;
+  const least = waysOn(nearest, leastWays(demand));
+  const wish = isAlone(demand)
+    ? 'has the domain for itself'
+    : `needs ${least} ways and ${formatNeeds(needs)}`;
+  const where = `LLC domain ${domain} of ${nameOf(node)}`;
+  const memory =
+    needs?.memoryBytes === undefined ? '' : ` and ${formatBytes(room.freeBytes(node))} of memory`;
+  return `it ${wish}, and the nearest to that, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
+}
+
+/** As in "it needs …". */
+function formatNeeds({ cpus = 1, memoryBytes }: Needs = {}): string {
+  const processors = cpus === 1 ? 'a CPU' : `${cpus} CPUs`;
+  return memoryBytes === undefined ? processors : `${processors} and ${formatBytes(memoryBytes)} of memory`;
+}

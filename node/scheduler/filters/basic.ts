@@ -1,0 +1,67 @@
+/** Filters that keep no state. */
+import type { NodeId } from '../../consensus/types.ts';
+import { isFit, keyOf, leastWays } from '../capacity/offers.ts';
+import type { Accepts, Filter } from '../types.ts';
+
+/** Rejects the given nodes; null if there are none. */
+export const excluding = (nodes: ReadonlySet<NodeId>): Accepts | null =>
+  nodes.size === 0 ? null : ({ node }) => !nodes.has(node);
+
+const takesRuns: Accepts = (domain) => domain.takesRuns !== false;
+
+export const drain: Filter = {
+  kind: 'static',
+  code: 'drained',
+  text: 'took no runs',
+  create: () => ({ prepare: () => takesRuns }),
+};
+
+export const pinned: Filter = {
+  kind: 'static',
+  code: 'pinned-elsewhere',
+  text: 'did not have the LLC domain that it is pinned to',
+  key: ({ pinnedTo }) => pinnedTo,
+  create: () => ({
+    prepare: ({ pinnedTo }) =>
+      pinnedTo && (({ node, domain }) => node === pinnedTo.node && domain === pinnedTo.domain),
+  }),
+};
+
+export const labels: Filter = {
+  kind: 'static',
+  code: 'required-label',
+  text: 'lacked a label that it requires',
+  key: ({ requires }) => requires,
+  create: () => ({
+    prepare: ({ requires }) =>
+      requires === undefined ? null : (domain) => requires.every((label) => domain.labels?.includes(label)),
+  }),
+};
+
+export const freeWays: Filter = {
+  kind: 'ways',
+  code: 'free-ways',
+  text: 'had too few ways free',
+  key: ({ measure }) => measure,
+  create: () => ({ prepare: (demand) => (domain) => isFit(domain, demand, leastWays(demand)) }),
+};
+
+export const starvation: Filter = {
+  kind: 'gate',
+  code: 'starvation',
+  text: 'kept room for a run that had waited long',
+  create: () => ({
+    prepare: (_demand, kept) => (kept.size === 0 ? null : (domain) => !kept.has(keyOf(domain))),
+  }),
+};
+
+export const dispatchCredit: Filter = {
+  kind: 'gate',
+  code: 'dispatch-credit',
+  text: 'had refused earlier runs, or not answered yet',
+  create: ({ credit }) => {
+    if (credit === undefined) return null;
+    const hasCredit: Accepts = ({ node }) => credit(node) > 0;
+    return { prepare: () => hasCredit };
+  },
+};

@@ -1,0 +1,39 @@
+/**
+ * The placement rules, in order. The first filter that rejects a node is the reason recorded for it. An earlier soft
+ * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
+ */
+import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
+import { cpuCount, freeCpus, freeMemory, memorySize } from './filters/cpu-memory.ts';
+import { platform } from './filters/platform.ts';
+import { poisonRuns } from './filters/poison-runs.ts';
+import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
+import { affinity } from './scores/affinity.ts';
+import { bandwidth } from './scores/bandwidth.ts';
+import { slowNodes } from './scores/slow-nodes.ts';
+import { spread } from './scores/spread.ts';
+import type { Filter, Score } from './types.ts';
+
+export const PLUGINS: readonly (Filter | Score)[] = [
+  drain,
+  pinned,
+  labels,
+  cpuCount,
+  memorySize,
+
+  platform,
+  interpreter,
+  alreadyTried,
+  startFailures,
+  poisonRuns,
+
+  freeCpus,
+  freeMemory,
+  freeWays,
+  starvation,
+  dispatchCredit,
+
+  slowNodes,
+  affinity,
+  spread,
+  bandwidth,
+];

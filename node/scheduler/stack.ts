@@ -1,0 +1,109 @@
+/** Instantiates the plugin list for one cluster, and prepares it for one demand at a time. */
+import type { Offers } from './capacity/offer-index.ts';
+import type { Demand } from './demand.ts';
+import { PLUGINS } from './plugins.ts';
+import type { Accepts, Cost, Filter, Kept, PluginContext, PluginInstance, Reserver, Score } from './types.ts';
+
+export interface Check {
+  readonly plugin: Filter;
+  readonly test: Accepts;
+}
+
+export interface Ranking {
+  readonly plugin: Score;
+  readonly test: Cost;
+}
+
+type Created<P, Test> = PluginInstance<Test> & { readonly plugin: P };
+
+const NOTHING_KEPT: Kept = new Set();
+const isScore = (plugin: Filter | Score): plugin is Score =>
+  plugin.kind === 'exact' || plugin.kind === 'sampled';
+const FILTERS = PLUGINS.filter((plugin): plugin is Filter => !isScore(plugin));
+const KEYS = FILTERS.flatMap(({ kind, key }) => (kind === 'soft' ? [] : (key ?? [])));
+
+export class Stack {
+  readonly reservers: readonly Reserver[];
+  readonly #filters: readonly Created<Filter, Accepts>[];
+  readonly #scores: readonly Created<Score, Cost>[];
+
+  constructor(context: PluginContext) {
+    this.#filters = FILTERS.flatMap((plugin) => created(plugin, plugin.create(context)));
+    this.#scores = PLUGINS.filter(isScore).flatMap((plugin) => created(plugin, plugin.create(context)));
+    this.reservers = [...this.#filters, ...this.#scores].flatMap(({ reserver }) => reserver ?? []);
+  }
+
+  /** The filters that apply to a demand, including every soft one. */
+  filters(demand: Demand, kept = NOTHING_KEPT): readonly Check[] {
+    return prepared(this.#filters, demand, kept);
+  }
+
+  /** Prepares only the static filters, so a soft filter may call it. */
+  static(demand: Demand): Accepts {
+    const filters = this.#filters.filter(({ plugin }) => plugin.kind === 'static');
+    return passing(prepared(filters, demand, NOTHING_KEPT), 'static');
+  }
+
+  scores(demand: Demand): readonly Ranking[] {
+    return prepared(this.#scores, demand, NOTHING_KEPT);
+  }
+}
+
+const created = <P, Test>(plugin: P, instance: PluginInstance<Test> | null): Created<P, Test>[] =>
+  instance === null ? [] : [{ plugin, ...instance }];
+
+function prepared<P, Test>(
+  all: readonly Created<P, Test>[],
+  demand: Demand,
+  kept: Kept,
+): { plugin: P; test: Test }[] {
+  const found: { plugin: P; test: Test }[] = [];
+  for (const { plugin, prepare } of all) {
+    const test = prepare(demand, kept);
+    if (test !== null) found.push({ plugin, test });
+  }
+  return found;
+}
+
+/** Accepts the domains that pass all filters of the given kinds. */
+export function passing(checks: readonly Check[], ...kinds: Filter['kind'][]): Accepts {
+  const selected = checks.filter(({ plugin }) => kinds.includes(plugin.kind));
+  return (domain) => selected.every(({ test }) => test(domain));
+}
+
+/** Accepts the domains where the demand could start now, given enough ways. */
+export const passingExceptWays =
+  (checks: readonly Check[]): Accepts =>
+  (domain) => {
+    for (const { plugin, test } of checks) if (plugin.kind !== 'ways' && !test(domain)) return false;
+    return true;
+  };
+
+export const isSoft = ({ plugin }: Check): boolean => plugin.kind === 'soft';
+
+/** Drops, in list order, each soft filter that would leave the demand without a feasible domain. */
+export function relax(checks: readonly Check[], offers: Offers): readonly Check[] {
+  if (!checks.some(isSoft)) return checks;
+  let feasible = passing(checks, 'static');
+  return checks.filter((check) => {
+    if (!isSoft(check)) return true;
+    const before = feasible;
+    const narrowed: Accepts = (domain) => check.test(domain) && before(domain);
+    if (!offers.some(narrowed)) return false;
+    feasible = narrowed;
+    return true;
+  });
+}
+
+/** Equal for demands that all but the soft filters treat alike, ways aside. Null for an unconstrained demand. */
+export function constraintKey(demand: Demand): string | null {
+  for (const key of KEYS)
+    if ((key(demand) ?? null) !== null) return JSON.stringify(KEYS.map((each) => each(demand)));
+  return null;
+}
+
+/** Equal for demands that the soft filters treat alike. Null if this demand is like no other. */
+export function softKey(demand: Demand, checks: readonly Check[]): string | null {
+  const keys = new Set(checks.filter(isSoft).map(({ plugin }) => plugin.key?.(demand)));
+  return keys.has(undefined) ? null : JSON.stringify([...keys]);
+}

@@ -1,0 +1,86 @@
+/** The plugin interfaces, after kube-scheduler's Filter, Score and Reserve, and what plugins may read. */
+import type { Known } from '../../predictor/sharing/together.ts';
+import type { CacheGeometry } from '../../predictor/types.ts';
+import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
+import type { Profile } from '../../protocols/schema/task.ts';
+import type { NodeId } from '../consensus/types.ts';
+import type { Clock } from '../lib/ports.ts';
+import type { Placement } from '../state/lent-ways.ts';
+import type { Offers } from './capacity/offer-index.ts';
+import type { DomainOffer } from './capacity/offers.ts';
+import type { ResourceReservations } from './capacity/resources.ts';
+import type { Demand } from './demand.ts';
+import type { PoisonRunDetector } from './filters/poison-runs.ts';
+import type { NodeHealth } from './node-health.ts';
+
+/** A replay or a simulation omits what it does not know. */
+export interface ClusterView {
+  readonly offers: () => Offers;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** The latest status that a node gossiped. */
+  readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
+  readonly nameOf?: (id: NodeId) => string;
+  readonly profiles?: (taskId: string) => readonly Profile[];
+  /** The predicted curve of a demand on a cache; null if there is none. */
+  readonly expected?: (demand: Demand, cache: CacheGeometry) => Known | null;
+  /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
+  readonly credit?: (id: NodeId) => number;
+  readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow'>;
+  readonly poison?: Pick<PoisonRunDetector, 'keptFrom'>;
+}
+
+export interface PluginContext extends ClusterView {
+  readonly resources: ResourceReservations;
+}
+
+export type Accepts = (domain: DomainOffer) => boolean;
+/** Lower is better, and 0 is ideal. */
+export type Cost = (domain: DomainOffer) => number;
+/** Domains that are being emptied for starving demands, by `keyOf`. */
+export type Kept = ReadonlySet<string>;
+
+export interface Reserver {
+  /** Replaces any earlier reservation with the same id. */
+  reserve(demand: Demand, placement: Placement): void;
+  /** Ignores an unknown id. */
+  unreserve(id: string): void;
+}
+
+export interface PluginInstance<Test> {
+  /** Called once per decision. Returns null if all domains are alike to this demand. */
+  readonly prepare: (demand: Demand, kept: Kept) => Test | null;
+  readonly reserver?: Reserver;
+}
+
+interface Plugin<Test> {
+  /** The reason code for a node that this plugin ruled out. It is stored in the log, so never change it. */
+  readonly code: string;
+  /** Completes "node-a, node-b …". */
+  readonly text: string | ((demand: Demand) => string);
+  /** Returns null if the context lacks the plugin's input. */
+  readonly create: (context: PluginContext) => PluginInstance<Test> | null;
+}
+
+export interface Filter extends Plugin<Accepts> {
+  /**
+   * - `static`: waiting will not help.
+   * - `soft`: like `static`, but ignored if no domain would be left.
+   * - `capacity`: passes once other work has finished.
+   * - `ways`: the capacity that the offer index checks itself, and that overcommit may exceed.
+   * - `gate`: the domain is closed to new work for the moment.
+   */
+  readonly kind: 'static' | 'soft' | 'capacity' | 'ways' | 'gate';
+  /**
+   * What the filter reads of a demand besides its ways, as JSON; null or undefined for an unconstrained demand.
+   * When a demand fits nowhere, the queue skips those with equal keys. A soft filter without a key prevents that.
+   */
+  readonly key?: (demand: Demand) => unknown;
+}
+
+export interface Score extends Plugin<Cost> {
+  /**
+   * - `exact`: has few distinct costs, so the index is searched again until no domain is better.
+   * - `sampled`: depends on load, and is compared on a few of the emptiest domains. These follow all exact scores.
+   */
+  readonly kind: 'exact' | 'sampled';
+}

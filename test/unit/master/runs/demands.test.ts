@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Demand } from '../../../../node/scheduler/demand.ts';
+import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
+import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
+
+const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({
+  ...{ id, purpose: 'instance', taskId: TASK.id, command: 'python3', inputSize: 0, createdAtMs: 0 },
+  ...{ ways: 10, sensitive: true, pinnedTo: null, measure: null },
+  ...changes,
+});
+
+test('only a reservation holds ways, and releasing it starts a waiting run', async () => {
+  const { scheduler, tables, clock } = setUp();
+  const placement = scheduler.demands.place(instance('i1')) ?? assert.fail();
+  assert.deepEqual([placement, scheduler.freeWays()], [{ node: NODE_A, domain: 0, ways: 10 }, 16]);
+  scheduler.demands.reserve(instance('i1'), placement, 'pending');
+  await scheduler.admit(spec('r1', { ways: 10 }));
+  clock.advance(0);
+  assert.deepEqual([tables.run('r1')?.state, scheduler.queueLength()], ['queued', 1]);
+  scheduler.demands.unreserve('i1');
+  clock.advance(0);
+  assert.equal(tables.run('r1')?.state, 'assigned');
+});
+
+test('a committed demand leaves its ways to the tables, and still counts for its tenant and the plugins', () => {
+  const { scheduler, apply } = setUp();
+  const { demands } = scheduler;
+  apply({
+    type: 'tenant-put',
+    tenant: { name: 'a', weight: 1, limits: { ...NO_LIMITS, ways: 12 }, createdAtMs: 1 },
+  });
+  const first = instance('i1', { tenant: 'a', needs: { cpus: 3 } });
+  const placement = demands.place(first) ?? assert.fail();
+  demands.reserve(first, placement, 'pending');
+  demands.reserve(first, placement, 'committed');
+  assert.equal(scheduler.freeWays(), 16);
+  const fits = () =>
+    [{ tenant: 'a' }, { needs: { cpus: 3 } }].map((each) => demands.place(instance('i2', each)) !== null);
+  assert.deepEqual(fits(), [false, false]);
+  demands.unreserve('i1');
+  assert.deepEqual(fits(), [true, true]);
+});
+
+test('waiting runs come before a demand', async () => {
+  const { scheduler, tables, apply } = setUp();
+  for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 10 }));
+  apply(finish('r1'));
+  assert.deepEqual([scheduler.demands.place(instance('i1')), tables.run('r2')?.state], [null, 'assigned']);
+});
+
+test('feasibility and moves ignore capacity but not labels or size', async () => {
+  const { scheduler, tables } = setUp({ nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }] });
+  const { demands } = scheduler;
+  await scheduler.admit(spec('r1', { ways: 16, requires: ['gpu'] }));
+  const picky = instance('i1', { requires: ['gpu'] });
+  assert.deepEqual([demands.place(picky), demands.feasible(picky)?.node], [null, NODE_B]);
+  assert.equal(demands.feasible(picky, new Set([NODE_B])), null);
+  assert.equal(demands.feasible(instance('i2', { needs: { cpus: 5 } })), null);
+  assert.equal(scheduler.mayMove(tables.run('r1') ?? assert.fail(), NODE_B), false);
+});

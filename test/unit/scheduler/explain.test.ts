@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PLANNER_REASONS } from '../../../node/scheduler/explain.ts';
+import { describeExplanation, nodeReason } from '../../../node/scheduler/explanation-text.ts';
+import { PLUGINS } from '../../../node/scheduler/plugins.ts';
+import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
+import { spec } from '../state/fixtures.ts';
+
+test('the log holds text below level 3 and codes from then on, and both read the same', async () => {
+  const { scheduler, tables, apply } = setUp({
+    nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
+  });
+  const runAt = async (level: number) => {
+    assert.ok(apply({ type: 'feature-level', level, members: [NODE_A, NODE_B] }).ok);
+    await scheduler.admit(spec(`r${level}`, { requires: ['gpu'] }));
+    return tables.run(`r${level}`) ?? assert.fail();
+  };
+  const [before, after] = [await runAt(2), await runAt(3)];
+  assert.deepEqual([before.assignment?.explanation, after.assignment?.reason], [undefined, undefined]);
+  assert.deepEqual(after.assignment?.explanation, {
+    node: tables.member(NODE_B)?.name,
+    code: 'fit',
+    others: [{ code: 'required-label', nodes: [tables.member(NODE_A)?.name] }],
+    omitted: 0,
+  });
+  for (const run of [before, after]) assert.equal(nodeReason(run), before.assignment?.reason);
+});
+
+test('a code from a newer master is shown as it is', () => {
+  const explanation = { node: 'a', code: 'fit', others: [{ code: 'future', nodes: ['b'] }], omitted: 0 };
+  assert.match(describeExplanation(explanation, spec('r1')), /b \(future\)$/);
+});
+
+test('reason codes are unique, and exact scores precede sampled ones', () => {
+  const codes = [...Object.keys(PLANNER_REASONS), ...PLUGINS.map(({ code }) => code)];
+  assert.equal(new Set(codes).size, codes.length);
+  const kinds = PLUGINS.map(({ kind }) => kind);
+  assert.ok(kinds.lastIndexOf('exact') < kinds.indexOf('sampled'));
+});
