@@ -415,8 +415,8 @@ export type Deployment = {
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
-      /** Language runtime. */
-      runtime: "python" | "node";
+      /** Language runtime. provided: `file` is a Lambda bootstrap. */
+      runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
       /** Name of the function in that module. */
@@ -1731,8 +1731,8 @@ export type Task = {
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
-      /** Language runtime. */
-      runtime: "python" | "node";
+      /** Language runtime. provided: `file` is a Lambda bootstrap. */
+      runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
       /** Name of the function in that module. */
@@ -1796,8 +1796,8 @@ export type TaskDetail = {
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
-      /** Language runtime. */
-      runtime: "python" | "node";
+      /** Language runtime. provided: `file` is a Lambda bootstrap. */
+      runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
       /** Name of the function in that module. */

@@ -5,6 +5,12 @@ import { type Handler, MAX_VALUE_BYTES, type Runtime } from '../../protocols/sch
 import { PROGRAM_DIRECTORY, programPath } from './programs.ts';
 import type { InstalledRuntime, SandboxCommand } from './types.ts';
 
+/** Where an environment has the commands of its packages. */
+export const PACKAGE_COMMANDS: Readonly<Record<Runtime, string>> = {
+  python: 'site-packages/bin',
+  node: 'node_modules/.bin',
+};
+
 /** Paths are as the sandbox sees them. The caller mounts both directories. */
 interface Code {
   readonly runtime: InstalledRuntime;
@@ -44,9 +50,11 @@ export function scriptCommand(options: Code & { readonly kind: Runtime }): Sandb
 }
 
 export function handlerCommand(options: HandlerOptions): SandboxCommand {
-  const { handler, codeDirectory, environmentDirectory, responsePath } = options;
-  const { name, version, memoryBytes } = options.function;
-  const { words, variables, readOnly } = scriptCommand({ ...options, kind: handler.runtime });
+  const { handler, environmentDirectory, responsePath } = options;
+  const { words, variables, readOnly } = scriptCommand({
+    ...options,
+    kind: handler.runtime === 'python' ? 'python' : 'node',
+  });
   // -u keeps the logs of a process that is killed. -S skips the node's site-packages and their .pth files.
   const shim =
     handler.runtime === 'python'
@@ -58,17 +66,26 @@ export function handlerCommand(options: HandlerOptions): SandboxCommand {
       ...variables,
       FSCHED_HANDLER_FILE: handler.file,
       FSCHED_HANDLER_NAME: handler.name,
-      FSCHED_FUNCTION_ARN: `arn:aws:lambda:local:000000000000:function:${name}`,
       _HANDLER: `${handler.file.replace(/\.\w+$/, '')}.${handler.name}`,
-      LAMBDA_TASK_ROOT: codeDirectory,
-      LAMBDA_RUNTIME_DIR: PROGRAM_DIRECTORY,
-      AWS_LAMBDA_FUNCTION_NAME: name,
-      AWS_LAMBDA_FUNCTION_VERSION: String(version),
-      AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(Math.ceil((memoryBytes ?? totalmem()) / 1024 ** 2)),
-      AWS_LAMBDA_INITIALIZATION_TYPE: 'on-demand',
-      AWS_LAMBDA_LOG_GROUP_NAME: `/aws/lambda/${name}`,
-      AWS_LAMBDA_LOG_STREAM_NAME: `${name}/${version}`,
+      ...lambdaVariables(options),
     },
     readOnly,
+  };
+}
+
+export function lambdaVariables(
+  options: Pick<HandlerOptions, 'function' | 'codeDirectory'>,
+): Record<string, string> {
+  const { name, version, memoryBytes } = options.function;
+  return {
+    FSCHED_FUNCTION_ARN: `arn:aws:lambda:local:000000000000:function:${name}`,
+    LAMBDA_TASK_ROOT: options.codeDirectory,
+    LAMBDA_RUNTIME_DIR: PROGRAM_DIRECTORY,
+    AWS_LAMBDA_FUNCTION_NAME: name,
+    AWS_LAMBDA_FUNCTION_VERSION: String(version),
+    AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(Math.ceil((memoryBytes ?? totalmem()) / 1024 ** 2)),
+    AWS_LAMBDA_INITIALIZATION_TYPE: 'on-demand',
+    AWS_LAMBDA_LOG_GROUP_NAME: `/aws/lambda/${name}`,
+    AWS_LAMBDA_LOG_STREAM_NAME: `${name}/${version}`,
   };
 }

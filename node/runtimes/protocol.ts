@@ -6,9 +6,11 @@
  *
  * The function can write anything to the response channel, so nothing in a response is trusted.
  */
+
 import { type HandlerException, MAX_VALUE_BYTES } from '../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { isJson } from './json-syntax.ts';
+import { readErrorDocument } from './provided/error-document.ts';
 
 export const MAX_HEADER_BYTES = 512;
 export const MAX_EXCEPTION_BYTES = 256 * 1024;
@@ -50,7 +52,9 @@ export const invalid = (problem: string) =>
   );
 
 function decodeException(body: Buffer): Outcome<HandlerResponse, string> {
-  const { type, message, stack } = JSON.parse(body.toString()) ?? {};
+  const sent = JSON.parse(body.toString()) ?? {};
+  const { type, message, stack } =
+    typeof sent.document === 'string' ? readErrorDocument(sent.type, sent.document) : sent;
   if (typeof type !== 'string' || typeof message !== 'string' || typeof stack !== 'string')
     return invalid('has an exception without type, message or stack');
   return succeed({

@@ -23,7 +23,9 @@ export const Runtime = oneOf(['python', 'node'], { description: 'Language runtim
 export type Runtime = Value<typeof Runtime>;
 
 export const Handler = Type.Object({
-  runtime: Runtime,
+  runtime: oneOf(['python', 'node', 'provided'], {
+    description: 'Language runtime. provided: `file` is a Lambda bootstrap.',
+  }),
   file: Type.String({ maxLength: 1024, pattern: PLAIN_PATH, description: 'Module path in the bundle.' }),
   name: name(255, { description: 'Name of the function in that module.' }),
 });
@@ -125,6 +127,12 @@ export const FunctionSettings = Type.Object({
   network: Type.Optional(Type.Boolean({ description: 'Whether the function has network access.' })),
   /** Time between SIGTERM and SIGKILL. Absent or 0: SIGKILL at once. */
   graceMs: Type.Optional(whole({ maximum: MAX_GRACE_MS })),
+  url: Type.Optional(
+    oneOf(['token', 'public'], {
+      description:
+        'Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL.',
+    }),
+  ),
   /** Absent: DEFAULT_SCALING. */
   scaling: Type.Optional(Scaling),
 });

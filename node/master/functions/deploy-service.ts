@@ -2,9 +2,11 @@
  * Turns an uploaded bundle into a function version. The version is committed last, so a failed or interrupted
  * deployment leaves the previous one live. Meanwhile a staged task, which no name resolves to, carries the build runs.
  */
+
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -102,6 +104,8 @@ export class DeployService {
     };
     const valid = tasks.validate(draft);
     if (!valid.ok) return valid;
+    const usable = this.#checkLambdaFeatures(draft);
+    if (!usable.ok) return usable;
     let build: Deployed['build'] = declared === null ? 'none' : 'reused';
     const dependencies = await this.#dependencies(draft, declared, request.upgrade, (runId, stage) => {
       if (stage === 'install') build = 'installed';
@@ -111,6 +115,22 @@ export class DeployService {
     const task = { ...draft, deployment: { handler, dependencies: dependencies.value } };
     const published = await this.#publish(task, request.secrets, sequence);
     return published.ok ? succeed({ ...published.value, build }) : published;
+  }
+
+  #checkLambdaFeatures({ name, settings, deployment }: Task): Answer<void> {
+    const hasUrl = settings?.url !== undefined;
+    if (hasUrl && !deployment?.handler)
+      return fail({
+        code: 'BAD_REQUEST',
+        message: `${name} is a plain program, but a URL needs a handler; remove --url`,
+      });
+    if (hasUrl && !isHostLabel(name)) {
+      const message = `${name} cannot be part of a URL's host name; choose a --name of at most 63 lower-case letters, digits, "-" and "_"`;
+      return fail({ code: 'BAD_REQUEST', message });
+    }
+    return hasUrl || deployment?.handler?.runtime === 'provided'
+      ? requireFeature('lambda', this.#deps)
+      : succeed(undefined);
   }
 
   async #inspect({ sha256, fileName, config }: DeployRequest): Promise<Answer<Inspection>> {

@@ -10,6 +10,7 @@ import type { BundleFiles } from '../../bundle/types.ts';
 import { detectDependencies } from '../../environments/detect.ts';
 import { ancestorsOf } from '../../environments/inputs.ts';
 import { definesOnlyHandler, detectHandler } from '../../runtimes/detect.ts';
+import { detectBootstrap } from '../../runtimes/provided/detect.ts';
 import { usualNameOf } from '../../runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
@@ -17,13 +18,19 @@ import { readConfig } from './read-config.ts';
 
 /** How much of a source file is examined for handlers. */
 export const SOURCE_BYTES = 256 * 1024;
-const COMMANDS: Readonly<Record<Runtime, string>> = { python: 'python3', node: 'node' };
+const COMMANDS: Readonly<Record<Handler['runtime'], string>> = {
+  python: 'python3',
+  node: 'node',
+  provided: './bootstrap',
+};
 const MANIFESTS = [CONFIG_FILE, 'requirements.txt', 'pyproject.toml', 'package.json'];
 
 interface Start {
   readonly handler: Handler | null;
   readonly entry: string;
   readonly command: string;
+  /** The runtimes whose dependencies may be declared. Default: the one that `command` starts. */
+  readonly runtimes?: readonly Runtime[];
 }
 
 export interface Inspection {
@@ -67,13 +74,17 @@ export async function inspectBundle(
   // Dependencies are built for the node's own runtime, which therefore replaces the one in a `#!` line.
   const managed = config.command ?? withUsualName(command);
   const runtime = runtimeOf(managed);
-  const declared = runtime === null ? succeed(null) : await detectDependencies(files, { runtime, entry });
+  const declared = await findDeclaration(
+    files,
+    entry,
+    start.value.runtimes ?? (runtime === null ? [] : [runtime]),
+  );
   if (!declared.ok) return declared;
   const { memory_bytes: memoryBytes, cpus, max_running: maxRunning } = config;
   const needs = { ...(memoryBytes !== undefined && { memoryBytes }), ...(cpus !== undefined && { cpus }) };
   return succeed({
     handler,
-    declared: runtime && declared.value && { runtime, ...declared.value },
+    declared: declared.value,
     fields: {
       name: config.name ?? functionNameOf(fileName),
       command: declared.value === null ? command : managed,
@@ -86,6 +97,19 @@ export async function inspectBundle(
   });
 }
 
+async function findDeclaration(
+  files: BundleFiles,
+  entry: string,
+  runtimes: readonly Runtime[],
+): Promise<Outcome<Inspection['declared'], string>> {
+  for (const runtime of runtimes) {
+    const declared = await detectDependencies(files, { runtime, entry });
+    if (!declared.ok) return declared;
+    if (declared.value !== null) return succeed({ runtime, ...declared.value });
+  }
+  return succeed(null);
+}
+
 async function findStart(files: BundleFiles, config: FunctionConfig): Promise<Outcome<Start, string>> {
   const isProgram = (config.entry ?? config.command ?? config.args) !== undefined;
   if (isProgram && config.handler !== undefined)
@@ -93,6 +117,10 @@ async function findStart(files: BundleFiles, config: FunctionConfig): Promise<Ou
       '"handler" cannot be combined with "entry", "command" or "args", which describe a plain program',
     );
   if (isProgram) return findProgram(files, config);
+  const bootstrap = await detectBootstrap(files, config.handler ?? null);
+  if (!bootstrap.ok) return bootstrap;
+  if (bootstrap.value !== null)
+    return succeed({ ...bootstrap.value, entry: bootstrap.value.handler.file, command: COMMANDS.provided });
   const detected = await detectHandler(files, config.handler ?? null);
   if (detected.ok) {
     const handler = detected.value;

@@ -21,7 +21,7 @@ export function canRun(
     return dependencies.environments.some(
       ({ platform }) => platform === node.platforms?.[dependencies.runtime],
     );
-  return !handler || node.platforms?.[handler.runtime] !== undefined;
+  return !handler || handler.runtime === 'provided' || node.platforms?.[handler.runtime] !== undefined;
 }
 
 export class NodeFitness {

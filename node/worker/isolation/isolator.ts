@@ -215,6 +215,11 @@ export class Isolator implements AsyncDisposable {
     return !this.#changesUser && (this.#parts.sandbox === null || this.#options.sandboxNetwork);
   }
 
+  /** Whether a run with this access is in the node's own network namespace. */
+  sharesNetwork({ network }: RunAccess): boolean {
+    return !this.sandboxed || (network ?? this.#options.sandboxNetwork);
+  }
+
   /** Whether a run that requests network access gets it. Without a sandbox every run has it. */
   get allowsNetwork(): boolean {
     return !this.sandboxed || this.#options.sandboxNetwork || this.#options.allowNetwork === true;
@@ -223,7 +228,7 @@ export class Isolator implements AsyncDisposable {
   /** What a run has; without a user, what all have. */
   describe(lent: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
-    const { limits, sandboxNetwork } = this.#options;
+    const { limits } = this.#options;
     const limited = Object.values(limits).some((limit) => limit !== null);
     const byTool = limited && (launcher ?? chain.prlimit) !== null ? 'prlimit' : 'none';
     return {
@@ -233,7 +238,7 @@ export class Isolator implements AsyncDisposable {
       limits: cgroups?.limits === true ? 'cgroup' : byTool,
       sandbox: sandbox === null ? 'none' : sandbox.program === null ? 'launcher' : 'bubblewrap',
       seccomp: sandbox !== null && sandbox.filter !== null,
-      network: sandbox === null || (access.network ?? sandboxNetwork),
+      network: this.sharesNetwork(access),
     };
   }
 

@@ -1,15 +1,19 @@
 /** Calls a handler: the call goes to standard input, and the runtime writes the response to a file. */
+
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { formatBytes } from '../../lib/format.ts';
-import { handlerCommand } from '../../runtimes/command.ts';
+import { type HandlerOptions, handlerCommand } from '../../runtimes/command.ts';
 import { decodeResponse, encodeCall, MAX_RESPONSE_BYTES } from '../../runtimes/protocol.ts';
-import { type Collected, invalidRun } from '../exec/executor.ts';
+import { bootstrapCommand } from '../../runtimes/provided/command.ts';
+import type { SandboxCommand } from '../../runtimes/types.ts';
+import { type Collected, invalidRun, type LaunchFailure, notStarted } from '../exec/executor.ts';
 import { expose, findRuntime } from './runtime.ts';
-import type { RunContext, StepFactory, WorkspaceServices } from './step.ts';
+import type { Plan, RunContext, StepFactory, WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';
 
 /** In the run directory, outside the working directory and /tmp. */
@@ -29,11 +33,8 @@ export const handlerStep: StepFactory = (run, services) => {
     async prepare(plan) {
       if ((order.args ?? []).length > 0)
         return invalidRun('a handler takes an event, not arguments; remove the argument template');
-      const runtime = findRuntime(handler.runtime, services);
-      if (!runtime.ok) return runtime;
-      const command = handlerCommand({
+      const found = findCommand(run, plan, services, {
         handler,
-        runtime: runtime.value,
         codeDirectory: plan.codeDirectory,
         environmentDirectory: plan.environmentDirectory,
         responsePath: order.resident ? 'resident' : join(directory, RESPONSE_FILE),
@@ -42,6 +43,8 @@ export const handlerStep: StepFactory = (run, services) => {
           memoryBytes: services.isolator.memoryLimitBytes(order.memoryBytes),
         },
       });
+      if (!found.ok) return found;
+      const command = found.value;
       plan.program = command.words;
       plan.runtimeVariables = command.variables;
       if (order.resident) return expose(command, plan, run, services);
@@ -62,6 +65,26 @@ export const handlerStep: StepFactory = (run, services) => {
     }),
   };
 };
+
+function findCommand(
+  { order }: RunContext,
+  plan: Plan,
+  services: WorkspaceServices,
+  options: Omit<HandlerOptions, 'runtime'>,
+): Outcome<SandboxCommand, LaunchFailure> {
+  const { runtime: declared } = options.handler;
+  const kind = declared === 'provided' ? order.deployment?.dependencies?.runtime : declared;
+  const runtime = kind && findRuntime(kind, services);
+  if (runtime?.ok === false) return runtime;
+  if (runtime && declared !== 'provided')
+    return succeed(handlerCommand({ ...options, runtime: runtime.value }));
+  const command = bootstrapCommand({
+    ...options,
+    interpreter: kind && runtime ? { kind, runtime: runtime.value } : null,
+    isNetworkShared: services.isolator.sharesNetwork(plan.access),
+  });
+  return command.ok ? command : notStarted(command.error);
+}
 
 async function readResponse(
   { order, directory, kill }: RunContext,

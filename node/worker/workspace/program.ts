@@ -3,7 +3,7 @@ import { join, relative, resolve } from 'node:path';
 import type { Runtime } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { formatBytes } from '../../lib/format.ts';
-import { scriptCommand } from '../../runtimes/command.ts';
+import { PACKAGE_COMMANDS, scriptCommand } from '../../runtimes/command.ts';
 import { resolveProgram, splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
 import { invalidRun, type LaunchFailure, notStarted } from '../exec/executor.ts';
@@ -31,8 +31,6 @@ const INTERPRETERS: Readonly<Record<Runtime, readonly string[]>> = {
   python: ['python3', 'python'],
   node: ['node'],
 };
-/** Where an environment has the commands of its packages. */
-const SCRIPTS: Readonly<Record<Runtime, string>> = { python: 'site-packages/bin', node: 'node_modules/.bin' };
 
 export const programStep: StepFactory = (run, services) => {
   const { order } = run;
@@ -90,7 +88,7 @@ async function findHead(
     if (!exposed.ok) return exposed;
     plan.runtimeVariables = script.variables;
     if (INTERPRETERS[kind].includes(name)) return succeed(script.words);
-    const installed = join(SCRIPTS[kind], name);
+    const installed = join(PACKAGE_COMMANDS[kind], name);
     if (!name.includes('/') && (await resolveProgram(installed, '', unpacked)).ok)
       return succeed([join(environmentDirectory, installed)]);
   }
