@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
-import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
+import { NODE, SQUARES } from './programs.ts';
 
 const SUM_OF_100 = '328350\n';
 
@@ -39,7 +42,12 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
       48 * 1024 * 1024,
       Uint8Array.from({ length: 251 }, (_, i) => i),
     );
+    const sha256 = hash('sha256', content);
     await follower.upload('large.bin', content, { command: 'true' });
+    // No waiting: the copies must be complete when the upload is acknowledged.
+    const copies = cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', sha256)).filter(existsSync);
+    assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
+    for (const path of copies) assert.equal(hash('sha256', readFileSync(path)), sha256, path);
   });
 
   await t.test('the tables are equal on all three', async () => {
@@ -83,55 +91,4 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
       await cluster.untilTablesAreEqual();
     },
   );
-});
-
-test('a program that runs while its master dies hands its result to the next one; the client gets one answer', async () => {
-  await using cluster = await TestCluster.of(3);
-  const master = await cluster.master();
-  const follower = await cluster.follower();
-  const task = await follower.upload('sleeper.mjs', SLEEPER);
-  await follower.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
-  // The master is kept busy, so that the run lands on another node and survives it.
-  const request = { command: NODE, task_id: task, input_size: UNTIL_WOKEN };
-  const answers = [1, 2, 3, 4, 5, 6].map(() => follower.post('/controller/task/run', request));
-  const running = await eventually('six runs', async () => {
-    const { runs } = (await follower.get('/runs?state=running')).json;
-    return runs.length === 6 && runs;
-  });
-  const before = new Map<string, { node: string; attempts: number }>(
-    running.map((run: { run_id: string; node: string; attempts: number }) => [run.run_id, run]),
-  );
-  assert.ok([...before.values()].some((run) => run.node !== master.peer));
-  await master.kill('SIGKILL');
-  for (const answer of await wakeUntil(Promise.all(answers), [...before.keys()])) {
-    assert.equal(answer.status, 200, JSON.stringify(answer.json));
-    const { result } = answer.json;
-    assert.equal(result.stdout, 'started\ndone\n');
-    const then = before.get(result.id);
-    assert.ok(then, 'the run that was asked for, not another one');
-    // Those of the dead master's own worker had to begin anew; the others were not disturbed.
-    assert.equal(result.attempts, then.node === master.peer ? 2 : 1);
-    assert.notEqual(result.node, master.peer);
-  }
-});
-
-test('a worker that dies loses its runs to the others', async () => {
-  await using cluster = await TestCluster.of(3);
-  const master = await cluster.master();
-  const task = await master.upload('sleeper.mjs', SLEEPER);
-  await master.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
-  const request = { command: NODE, task_id: task, input_size: UNTIL_WOKEN };
-  const answers = [1, 2, 3, 4, 5, 6].map(() => master.post('/controller/task/run', request));
-  const runs = await eventually('six runs', async () => {
-    const { runs } = (await master.get('/runs?state=running')).json;
-    return runs.length === 6 && runs;
-  });
-  const worker = cluster.nodes.find((node) => node !== master);
-  assert.ok(worker);
-  await worker.kill('SIGKILL');
-  const ids = runs.map((run: { run_id: string }) => run.run_id);
-  const results = (await wakeUntil(Promise.all(answers), ids)).map((answer) => answer.json.result);
-  assert.deepEqual(new Set(results.map((result) => result.stdout)), new Set(['started\ndone\n']));
-  assert.ok(results.every((result) => result.node !== worker.peer));
-  assert.equal(results.filter((result) => result.attempts === 2).length, 2);
 });

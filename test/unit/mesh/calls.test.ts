@@ -4,7 +4,7 @@ import type { Clock } from '../../../node/lib/ports.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { resultOf } from '../../builders/nouns.ts';
-import { Fleet } from './fleet.ts';
+import { Fleet, type Node } from './fleet.ts';
 
 const output = (size: number) => ({ bytes: new Uint8Array(size).fill(3), truncated: false });
 
@@ -142,11 +142,25 @@ test('the queue to one member is bounded: the newest frames are dropped, the oth
   );
 });
 
-test('frames to nobody, to strangers and after stop are dropped in silence', async () => {
-  await using fleet = await Fleet.of(1);
-  const { mesh } = fleet.at(0);
-  mesh.sendRaftFrame('nobody', new Uint8Array(1));
-  mesh.sendRaftFrame(mesh.id, new Uint8Array(1));
-  await mesh.stop();
-  mesh.sendRaftFrame('nobody', new Uint8Array(1));
+test('frames to an invalid id, to the sender, to a non-member and after stop are not delivered', async () => {
+  await using fleet = await Fleet.of(3);
+  const [sender, member, outsider] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const received = () => fleet.nodes.map(({ recorder }) => recorder.frames.map(({ frame }) => frame[0]));
+  /** Links are ordered, so a misrouted or buffered frame would arrive before this marker. */
+  const sendMarker = (from: Node, to: Node, marker: number) => {
+    from.mesh.sendRaftFrame(to.mesh.id, Uint8Array.of(marker));
+    return to.recorder.until(() => to.recorder.frames.some(({ frame }) => frame[0] === marker));
+  };
+  await fleet.form([sender, member]);
+  for (const id of ['nobody', sender.mesh.id, outsider.mesh.id])
+    sender.mesh.sendRaftFrame(id, Uint8Array.of(0));
+  await fleet.form();
+  await sendMarker(sender, member, 1);
+  await sendMarker(sender, outsider, 2);
+  assert.deepEqual(received(), [[], [1], [2]]);
+
+  await sender.mesh.stop();
+  for (const id of ['nobody', member.mesh.id]) sender.mesh.sendRaftFrame(id, Uint8Array.of(0));
+  await member.recorder.until(() => !member.recorder.isConnected(sender.mesh.id));
+  assert.deepEqual(received(), [[], [1], [2]]);
 });
