@@ -1,13 +1,15 @@
-/** A hundred seeds of the whole; many more by `npm run simulate -- --seeds N`, planted bugs by `npm run simulate:bugs`. */
+/** Some seeds of the whole; many more by `npm run simulate -- --seeds N`, planted bugs by `npm run simulate:bugs`. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { cases } from '../support/thorough.ts';
 import { HOSTILITIES } from './hostile.ts';
 import type { Dishonesty } from './sim-node.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
 
-const SEEDS = 100;
+const SEEDS = cases(100);
 /** Of each kind of hostile member. */
-const HOSTILE_SEEDS = 30;
+const HOSTILE_SEEDS = cases(30);
 /** Within so many seeds a dishonest disk has to be found. */
 const HUNT_SEEDS = 1000;
 

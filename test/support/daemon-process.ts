@@ -8,8 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { FIXED_DEFAULTS } from '../../node/config/config.ts';
-import { loadCredential } from '../../node/mesh/key-file.ts';
-import { inspectPeer } from '../../node/mesh/strangers.ts';
 import { formatHostPort, hostOf, portOf } from '../../node/net/addresses.ts';
 import { tagOf } from '../../node/worker/workspace/work-directory.ts';
 import { eventually, HANG_MS } from './eventually.ts';
@@ -215,6 +213,9 @@ export class DaemonProcess {
 
   /** By its own key, as `fsched inspect` does on its machine. */
   async inspect(): Promise<Inspection> {
+    // Loading libp2p is most of a test process's start-up time, and few tests need it.
+    const { loadCredential } = await import('../../node/mesh/key-file.ts');
+    const { inspectPeer } = await import('../../node/mesh/strangers.ts');
     const key = await loadCredential(join(this.dataDir, 'peer-key'));
     assert.ok(key);
     const outcome = await inspectPeer(this.meshTarget, key);

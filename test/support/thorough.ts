@@ -1,2 +1,5 @@
-/** Whether tests that try many random cases take all their time: in `npm run test:long`, not in `npm test`. */
+/** Whether randomized tests try all their cases. `npm run test:full` sets it. */
 export const IS_THOROUGH = process.env.TEST_THOROUGH === '1';
+
+/** The number of random cases or seeds to try: `full` in `npm run test:full`, otherwise a quarter of it. */
+export const cases = (full: number): number => (IS_THOROUGH ? full : Math.ceil(full / 4));

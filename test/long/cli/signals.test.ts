@@ -15,7 +15,7 @@ console.log('up');`;
 
 describe('onInterrupt', () => {
   test('takes one key press that arrives twice for one, and ends at the second press', async () => {
-    const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', PROGRAM]);
+    const child = spawn(process.execPath, ['--input-type=module', '-e', PROGRAM]);
     const lines = createInterface({ input: child.stdout });
     const said: string[] = [];
     lines.on('line', (line) => said.push(line));

@@ -33,6 +33,9 @@ async function examined(
     findings.find((finding) => finding.what === what) ?? assert.fail(`nothing of ${what}`);
 }
 
+/** Skips the costly probes of the launcher and of other programs, for findings that do not depend on them. */
+const withoutTools = (changes: Partial<NodeConfig> = {}) => examined(changes, '/nowhere', NONE);
+
 describe('the doctor', () => {
   test('tells of each thing once, and leaves nothing behind', async () => {
     const before = (await readdir(tmpdir())).filter((name) => name.startsWith('fsched-doctor-'));
@@ -76,9 +79,9 @@ describe('the doctor', () => {
   });
 
   test('tells of the room on the disk beside what a node keeps for its log', async () => {
-    const roomy = await examined({ diskReserve: { share: 0, bytes: 1 } });
+    const roomy = await withoutTools({ diskReserve: { share: 0, bytes: 1 } });
     assert.equal(roomy('disk').state, 'ok');
-    const full = await examined({ diskReserve: { share: 0, bytes: 2 ** 60 } });
+    const full = await withoutTools({ diskReserve: { share: 0, bytes: 2 ** 60 } });
     assert.equal(full('disk').state, 'missing');
     assert.match(
       full('disk').message,
@@ -114,16 +117,16 @@ describe('the doctor', () => {
   test('looks at the data directory', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     try {
-      assert.equal((await examined({ dataDir: directory }))('data directory').state, 'ok');
+      assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
       assert.match(
-        (await examined({ dataDir: join(directory, 'a/b') }))('data directory').message,
+        (await withoutTools({ dataDir: join(directory, 'a/b') }))('data directory').message,
         /to be made/,
       );
       await chmod(directory, 0o755);
-      const open = (await examined({ dataDir: directory }))('data directory');
+      const open = (await withoutTools({ dataDir: directory }))('data directory');
       assert.equal(open.state, 'missing');
       assert.match(open.message, /chmod 700/);
-      const file = await examined({ dataDir: '/etc/passwd/x' });
+      const file = await withoutTools({ dataDir: '/etc/passwd/x' });
       assert.equal(file('data directory').state, 'failed');
     } finally {
       await rm(directory, { recursive: true });
@@ -141,11 +144,11 @@ describe('the doctor', () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     try {
       const log = await openLevelLogStore({ directory: join(directory, 'log') });
-      const used = (await examined({ dataDir: directory }))('data directory');
+      const used = (await withoutTools({ dataDir: directory }))('data directory');
       await log.close();
       assert.equal(used.state, 'failed');
       assert.match(used.message, /in use by a node/);
-      assert.equal((await examined({ dataDir: directory }))('data directory').state, 'ok');
+      assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
     } finally {
       await rm(directory, { recursive: true });
     }
@@ -159,20 +162,24 @@ describe('the doctor', () => {
         ['join token', 'tokenFile'],
         ['API token', 'apiTokenFile'],
       ] as const) {
-        assert.equal((await examined({ dataDir: directory }))(what).state, 'ok', 'the node makes its own');
-        const missing = (await examined({ [key]: join(directory, 'nothing') }))(what);
+        assert.equal(
+          (await withoutTools({ dataDir: directory }))(what).state,
+          'ok',
+          'the node makes its own',
+        );
+        const missing = (await withoutTools({ [key]: join(directory, 'nothing') }))(what);
         assert.equal(missing.state, 'failed');
         assert.match(missing.message, /there is no/);
         await writeFile(file, 'short', { mode: 0o600 });
-        assert.match((await examined({ [key]: file }))(what).message, /holds 5 characters/);
+        assert.match((await withoutTools({ [key]: file }))(what).message, /holds 5 characters/);
         // One of the API crosses in a header: `start` refuses it as well.
         await writeFile(file, `${'a'.repeat(16)} ${'b'.repeat(16)}`);
-        const spaced = (await examined({ [key]: file }))(what);
+        const spaced = (await withoutTools({ [key]: file }))(what);
         assert.equal(spaced.state, key === 'apiTokenFile' ? 'failed' : 'ok');
         await writeFile(file, 'a'.repeat(32));
-        assert.equal((await examined({ [key]: file }))(what).state, 'ok');
+        assert.equal((await withoutTools({ [key]: file }))(what).state, 'ok');
         await chmod(file, 0o644);
-        const open = (await examined({ [key]: file }))(what);
+        const open = (await withoutTools({ [key]: file }))(what);
         assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
         await chmod(file, 0o600);
       }
@@ -181,7 +188,7 @@ describe('the doctor', () => {
         ['cluster key', 'cluster-key'],
       ] as const) {
         await writeFile(join(directory, name), '', { mode: 0o640 });
-        const open = (await examined({ dataDir: directory }))(what);
+        const open = (await withoutTools({ dataDir: directory }))(what);
         assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
       }
     } finally {
@@ -190,18 +197,21 @@ describe('the doctor', () => {
   });
 
   test('finds REST that others can read, and what a configuration opens', async () => {
-    const beyond = await examined({ rest: { host: '0.0.0.0', port: 0 } });
+    const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
     assert.equal(beyond('REST by https').state, 'missing');
     assert.match(beyond('REST by https').message, /--tls-cert/);
-    const broken = await examined({ tlsCert: '/nowhere', tlsKey: '/nowhere' });
+    const broken = await withoutTools({ tlsCert: '/nowhere', tlsKey: '/nowhere' });
     assert.equal(broken('REST by https').state, 'failed');
-    const fine = await examined();
+    const fine = await withoutTools();
     for (const what of ['REST by https', 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
-    assert.match((await examined({ memoryLimit: null }))('limits').message, /memory/);
-    assert.match((await examined({ foundingTokenTtl: null }))('token expiry').message, /until it is revoked/);
-    assert.equal((await examined({ allowNetwork: true }))('network').state, 'missing');
-    assert.equal((await examined({ sandboxNetwork: true }))('network').state, 'missing');
-    assert.match((await examined({ allowDial: ['0.0.0.0/0'] }))('network').message, /0\.0\.0\.0\/0/);
+    assert.match((await withoutTools({ memoryLimit: null }))('limits').message, /memory/);
+    assert.match(
+      (await withoutTools({ foundingTokenTtl: null }))('token expiry').message,
+      /until it is revoked/,
+    );
+    assert.equal((await withoutTools({ allowNetwork: true }))('network').state, 'missing');
+    assert.equal((await withoutTools({ sandboxNetwork: true }))('network').state, 'missing');
+    assert.match((await withoutTools({ allowDial: ['0.0.0.0/0'] }))('network').message, /0\.0\.0\.0\/0/);
     if (process.geteuid?.() === 0)
       assert.match((await examined({ runAs: 'root', sandbox: 'off' }))('user').message, /all rights/);
   });

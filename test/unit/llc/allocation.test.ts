@@ -16,6 +16,7 @@ import { spansOf } from '../../../node/llc/allocation/spans.ts';
 import { orderMoves } from '../../../node/llc/allocation/transition.ts';
 import { DEFAULT_POOL_LIMITS, type WayState } from '../../../node/llc/allocation/types.ts';
 import { fullMask } from '../../../node/llc/masks.ts';
+import { cases } from '../../support/thorough.ts';
 import { bruteForce, checkState, checkSteps, movedWays } from './allocation-model.ts';
 
 interface Shape {
@@ -157,7 +158,7 @@ describe('way allocation', () => {
   test('lends no way twice, loses none, and rewrites masks without an overlap at any instant', () => {
     fc.assert(
       fc.property(shapes(20, true), scripts(lends(8)), (shape, actions) => void play(shape, actions)),
-      { numRuns: 400 },
+      { numRuns: cases(400) },
     );
   });
 
@@ -173,7 +174,7 @@ describe('way allocation', () => {
           }
         }
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 
@@ -199,7 +200,7 @@ describe('way allocation', () => {
           }
         });
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);
   });
@@ -216,7 +217,7 @@ describe('way allocation', () => {
           }
         }
       }),
-      { numRuns: 300 },
+      { numRuns: cases(300) },
     );
   });
 
@@ -232,7 +233,7 @@ describe('way allocation', () => {
         assert.ok(!ask(Math.max(most + 1, domain.minBits)));
         assert.ok(most <= Math.max(0, unpromisedWays(domain, state.limits)));
       }),
-      { numRuns: 200 },
+      { numRuns: cases(200) },
     );
   });
 
@@ -241,7 +242,7 @@ describe('way allocation', () => {
       fc.property(shapes(16, true), scripts(lends(5)), (shape, actions) => {
         assert.deepEqual(play(shape, actions), play(shape, actions));
       }),
-      { numRuns: 50 },
+      { numRuns: cases(50) },
     );
   });
 

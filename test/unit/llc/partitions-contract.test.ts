@@ -1,4 +1,5 @@
 /** What every implementation of `Partitions` promises the worker. */
+
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
@@ -6,6 +7,7 @@ import type { Lease, PartitionRequest, Partitions } from '../../../node/llc/part
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { ResctrlError, type ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import { KernelDirectory } from '../../resctrl/kernel-directory.ts';
+import { cases } from '../../support/thorough.ts';
 import { freeWaysOf, lookAgain, Rig, take, watched } from './partitions-rig.ts';
 
 interface Implementation {
@@ -283,7 +285,7 @@ describe('PartitionManager', () => {
       { take: 1, domain: 8, sensitive: true },
       { release: 0 },
     ];
-    await fc.assert(property, { numRuns: 60, examples: [[idleDomain, 5]] });
+    await fc.assert(property, { numRuns: cases(60), examples: [[idleDomain, 5]] });
   });
 
   test('takes back what it wrote when the kernel refuses in between', async () => {

@@ -161,7 +161,7 @@ describe('the lock of the real directory', () => {
       await new DirectoryFlock({ directory: ${JSON.stringify(directory.path)} }).acquire();
       console.log('held');
       setInterval(() => {}, 1000);`;
-    const daemon = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', program], {
+    const daemon = spawn(process.execPath, ['--input-type=module', '-e', program], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     await once(daemon.stdout, 'data');

@@ -7,6 +7,7 @@ import { maySpare, spareSpans } from '../../../node/llc/allocation/spare.ts';
 import type { DomainState } from '../../../node/llc/allocation/types.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
+import { cases } from '../../support/thorough.ts';
 import { freeWaysOf, lookAgain, Rig, take } from './partitions-rig.ts';
 
 /** Each way up to the last saves so much. */
@@ -171,7 +172,7 @@ describe('a partition', () => {
             if (hold === 'partition') assert.equal(await rig.mask(group ?? ''), mask);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: cases(60) },
     );
   });
 });

@@ -7,6 +7,7 @@ import type { WayRequest, WayState } from '../../../node/llc/allocation/types.ts
 import { hasYielded } from '../../../node/llc/allocation/yielding.ts';
 import type { Lease, PartitionRequest } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
+import { cases } from '../../support/thorough.ts';
 import { checkState, checkSteps } from './allocation-model.ts';
 import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
@@ -183,7 +184,7 @@ describe('runs for which there are too few ways', () => {
             if (hold === 'partition') assert.equal(await rig.mask(group ?? ''), mask);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: cases(60) },
     );
   });
 

@@ -279,7 +279,7 @@ describe('npm run predictor:eval', () => {
     const main = join(import.meta.dirname, '../../../predictor/eval/main.ts');
     // The learned model is left out: it would be trained for a minute.
     const light = args.includes('--methods') ? [] : ['--methods', LIGHT.map(({ name }) => name).join()];
-    const all = ['--import', 'tsx', main, ...args, ...light];
+    const all = [main, ...args, ...light];
     return spawnSync(process.execPath, all, { encoding: 'utf8' });
   }
   async function file(name: string, text: string): Promise<string> {

@@ -50,7 +50,7 @@ const MESSAGES: Readonly<Record<string, TSchema>> = {
   ProofShown,
   ProofVerdict,
 };
-const MUTATIONS = IS_THOROUGH ? 10_000 : 3000;
+const MUTATIONS = IS_THOROUGH ? 10_000 : 1000;
 
 test('a message with more values than anybody needs is refused, under whatever key', () => {
   const message = { type: 'held', unknown: Array.from({ length: 250_000 }, () => ({})) };

@@ -1,4 +1,5 @@
 /** An image of the tables is the tables: what comes after it gives the same on both. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeRows, encodeRows } from '../../../node/state/image.ts';
@@ -6,6 +7,7 @@ import { Tables } from '../../../node/state/tables.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { SimNode } from '../../simulation/sim-node.ts';
 import { tablesWorkload } from '../../simulation/workload.ts';
+import { cases } from '../../support/thorough.ts';
 import { tablesWithTask } from './fixtures.ts';
 
 const NOBODY = {} as SimNode;
@@ -19,7 +21,7 @@ function restored(tables: Tables, options: ConstructorParameters<typeof Tables>[
 }
 
 test('tables from an image are the same, and go on alike', () => {
-  for (let seed = 1; seed <= 12; seed += 1) {
+  for (let seed = 1; seed <= cases(12); seed += 1) {
     const options = { keptFinishedRuns: 20 };
     const workload = tablesWorkload(prng(seed));
     const original = new Tables(options);

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
-import { makeExamples, toLesson } from '../../../../predictor/model/examples.ts';
-import { scoreOf } from '../../../../predictor/model/judge.ts';
-import { openBackend, type TensorBackend } from '../../../../predictor/model/tensor-backend.ts';
-import { retrain, trainModel, trainPrior } from '../../../../predictor/model/trainer.ts';
-import { decodeWeights, encodeWeights, type ModelWeights } from '../../../../predictor/model/weights-file.ts';
-import type { TrainingTask } from '../../../../predictor/types.ts';
-import { families, GEOMETRY } from './fixtures.ts';
+import { makeExamples, toLesson } from '../../predictor/model/examples.ts';
+import { scoreOf } from '../../predictor/model/judge.ts';
+import { openBackend, type TensorBackend } from '../../predictor/model/tensor-backend.ts';
+import { retrain, trainModel, trainPrior } from '../../predictor/model/trainer.ts';
+import { decodeWeights, encodeWeights, type ModelWeights } from '../../predictor/model/weights-file.ts';
+import type { TrainingTask } from '../../predictor/types.ts';
+import { families, GEOMETRY } from '../unit/predictor/model/fixtures.ts';
 
 const RATES = { batchSize: 128, learningRate: 2e-3, weightDecay: 2e-4 };
 const BRIEF = { questions: 200, lessons: 2, fit: { ...RATES, steps: 60 } };

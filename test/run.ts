@@ -1,0 +1,44 @@
+/**
+ * Runs suites with node:test: `node test/run.ts [--list] [--concurrency N] SUITE...`. Unlike `node --test`, it
+ * keeps the start order of `suites.ts`. Test processes inherit Node's options, such as `--import tsx`.
+ */
+import { join, relative } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { run } from 'node:test';
+import { spec } from 'node:test/reporters';
+import { parseArgs } from 'node:util';
+import { filesOf, SUITES } from './suites.ts';
+
+const SLOWEST_SHOWN = 10;
+
+async function runFiles(files: readonly string[], concurrency: number): Promise<boolean> {
+  // Holds type-stripped sources and bytecode for tests and their child processes, validated by content.
+  process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, '../node_modules/.cache/tests');
+  const durations: { file: string; ms: number }[] = [];
+  let passed = false;
+  const events = run({ files, concurrency }).on('test:summary', ({ file, duration_ms: ms, success }) => {
+    if (file === undefined) passed = success;
+    else durations.push({ file, ms });
+  });
+  await pipeline(events, new spec(), process.stdout, { end: false });
+  process.stdout.write('\nSlowest files:\n');
+  for (const { file, ms } of durations.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN))
+    process.stdout.write(`${(ms / 1000).toFixed(0).padStart(5)} s  ${relative('.', file)}\n`);
+  return passed;
+}
+
+const { values, positionals: suites } = parseArgs({
+  allowPositionals: true,
+  // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
+  options: { list: { type: 'boolean' }, concurrency: { type: 'string', default: '7' } },
+});
+if (suites.length === 0 || suites.some((suite) => !SUITES.includes(suite))) {
+  process.stderr.write(
+    `Expected one or more of the suites ${SUITES.join(', ')}; got "${suites.join(' ')}".\n`,
+  );
+  process.exitCode = 2;
+} else if (values.list) {
+  for (const file of filesOf(suites)) process.stdout.write(`${relative('.', file)}\n`);
+} else {
+  process.exitCode = (await runFiles(filesOf(suites), Number(values.concurrency))) ? 0 : 1;
+}
