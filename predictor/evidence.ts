@@ -22,6 +22,8 @@ export interface EvidenceProfile {
   readonly beyond?: MeasuredCurve['points'];
   /** Of memory, that the program got by itself; absent: not known. */
   readonly pages?: number;
+  /** Present if its times are of a handler call, without start-up. */
+  readonly calls?: number;
 }
 
 /** The task takes another time than what was believed. */
@@ -113,8 +115,13 @@ const latestFirst = (left: Drift, right: Drift): number =>
   right.sinceMs - left.sinceMs || left.inputSize - right.inputSize || compare(left, right);
 
 /** What the times have shown by themselves, or in comparison with a benchmark in seconds of the same kind. */
-function driftOf({ inputSize, change, series }: Watched, profiles: readonly EvidenceProfile[]): Drift | null {
-  const ofSize = profiles.filter((profile) => profile.inputSize === inputSize);
+function driftOf(
+  { inputSize, change, warm, series }: Watched,
+  profiles: readonly EvidenceProfile[],
+): Drift | null {
+  const ofSize = profiles.filter(
+    (profile) => profile.inputSize === inputSize && (profile.calls !== undefined) === warm,
+  );
   const compared = ofSize.length === 0 ? [] : series.map((each) => changeSince(each, ofSize));
   const drifts = [change, ...compared].flatMap((found) => (found ? [{ ...found, inputSize }] : []));
   return drifts.toSorted(latestFirst)[0] ?? null;

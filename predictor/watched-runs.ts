@@ -18,6 +18,8 @@ export interface EvidenceRuns {
   readonly change: Change | null;
   /** Of memory, that the program got; absent: not known. */
   readonly pages?: number;
+  /** The times are of warm handler calls, without start-up. */
+  readonly warm?: true;
 }
 
 export const isPositive = (value: number): boolean => Number.isFinite(value) && value > 0;
@@ -34,6 +36,7 @@ export interface WatchedSeries {
 export interface Watched {
   readonly inputSize: number;
   readonly change: Change | null;
+  readonly warm: boolean;
   readonly series: readonly WatchedSeries[];
 }
 
@@ -43,8 +46,8 @@ const watchedBefore = new WeakMap<EvidenceRuns, Watched>();
 export function watch(runs: EvidenceRuns): Watched {
   const before = watchedBefore.get(runs);
   if (before) return before;
-  const { inputSize, change } = runs;
-  const watched = { inputSize, change, series: seriesOf(Number.isFinite(inputSize) ? runs.times : []) };
+  const { inputSize, change, warm = false } = runs;
+  const watched = { inputSize, change, warm, series: seriesOf(Number.isFinite(inputSize) ? runs.times : []) };
   watchedBefore.set(runs, watched);
   return watched;
 }

@@ -68,6 +68,7 @@ export const Row = Type.Union([
     times: listOf(RunTime, 1_024),
     change: nullable(Change),
     guessed: Type.Optional(Type.Literal(true)),
+    warm: Type.Optional(Type.Literal(true)),
   }),
   row('models', {
     current: whole(),

@@ -22,7 +22,7 @@ export class RunTimeTable implements Table {
   readonly #byTask = new Map<string, Map<string, RunTimes>>();
   #count = 0;
 
-  /** False when the run says nothing: a benchmark, one without success, whose interpreter had started before, or with ways
+  /** False when the run says nothing: a benchmark, one without success, a pre-warmed plain program, or with ways
    * that came and went. */
   record(run: Run): boolean {
     const time = timeOf(run);
@@ -31,11 +31,15 @@ export class RunTimeTable implements Table {
     const key = keyOfRun(run);
     const sizes = this.#byTask.get(taskId) ?? new Map<string, RunTimes>();
     const known = sizes.get(key);
-    const times = [...(known?.times ?? []), time].slice(-KEPT_TIMES);
-    const change = changeAfter(known?.change ?? null, times);
+    // Times with and without start-up are not comparable. Warm handler calls replace the others.
+    const isWarm = run.result?.warm === true;
+    if (known?.warm && !isWarm) return false;
+    const comparable = isWarm && !known?.warm ? undefined : known;
+    const times = [...(comparable?.times ?? []), time].slice(-KEPT_TIMES);
+    const change = changeAfter(comparable?.change ?? null, times);
     if (known) sizes.delete(key);
     else this.#count += 1;
-    const pages = pagesOf(run.result) ?? known?.pages;
+    const pages = (isWarm ? undefined : pagesOf(run.result)) ?? known?.pages;
     sizes.set(key, {
       taskId,
       command,
@@ -43,6 +47,7 @@ export class RunTimeTable implements Table {
       times,
       change,
       ...(run.spec.sizeGuess && { guessed: true }),
+      ...(isWarm && { warm: true }),
       ...(pages !== undefined && { pages }),
     });
     this.#byTask.delete(taskId);
@@ -85,7 +90,7 @@ export class RunTimeTable implements Table {
   recall(run: Run): void {
     const sizes = this.#byTask.get(run.spec.taskId);
     const series = sizes?.get(keyOfRun(run));
-    const pages = timeOf(run) && pagesOf(run.result);
+    const pages = run.result?.warm ? null : timeOf(run) && pagesOf(run.result);
     if (series && pages != null) sizes?.set(keyOfRun(run), { ...series, pages });
   }
 
@@ -136,7 +141,9 @@ function timeOf({ spec, state, assignment, result, finishedAtMs }: Run): RunTime
   if (state !== 'succeeded' || spec.purpose !== 'run' || spec.measure || !assignment || !result?.llc)
     return null;
   const seconds = result.executionTimeNs / 1e9;
-  if (!(seconds > 0) || finishedAtMs === null || result.warm) return null;
+  if (!(seconds > 0) || finishedAtMs === null) return null;
+  // Only handlers return a value, and they are warm only with the feature `instances`.
+  if (result.warm && result.value === undefined) return null;
   const { llc, enforcement, usualWays: ways = assignment.ways } = result;
   return ways === 0 ? null : { seconds, ways, llc, enforcement, atMs: finishedAtMs };
 }

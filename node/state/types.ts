@@ -12,6 +12,8 @@ export interface RunTimes {
   readonly inputSize: number;
   /** The size was guessed, so these times say nothing about how the task depends on its size. */
   readonly guessed?: true;
+  /** The times are of warm handler calls, without start-up. */
+  readonly warm?: true;
   /** In the order in which they were recorded. */
   readonly times: readonly RunTime[];
   /** Since when the task takes another time here; null: it behaves as it always did. */

@@ -59,8 +59,8 @@ export const Dispatch = Type.Object({
   graceMs: FunctionSettings.properties.graceMs,
   /** Absent: DEFAULT_SCALING. */
   scaling: FunctionSettings.properties.scaling,
-  /** The run may not use a resident process, because it is part of a benchmark or has secrets of its own. */
-  ownProcess: Type.Optional(Type.Boolean()),
+  /** The run may use a resident process. Never set for a benchmark, or for a run with secrets of its own. */
+  reuseProcess: Type.Optional(Type.Boolean()),
   build: Type.Optional(BuildStep),
   command: Command,
   inputSize: InputSize,

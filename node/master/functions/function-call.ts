@@ -1,5 +1,6 @@
 /** Applies the settings of a function to one call: at submission, and again at dispatch. Pure. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
@@ -137,13 +138,13 @@ type FunctionFields = Pick<
   | 'network'
   | 'graceMs'
   | 'scaling'
-  | 'ownProcess'
+  | 'reuseProcess'
   | 'build'
 >;
 
 /** The part of a dispatch that describes the function and its files, or why the run cannot start. */
 export function dispatchFields(
-  tables: Pick<Tables, 'run' | 'versionsOf'>,
+  tables: Pick<Tables, 'run' | 'versionsOf' | 'featureLevel'>,
   task: Task,
   spec: RunSpec,
 ): Outcome<FunctionFields, string> {
@@ -173,6 +174,8 @@ export function dispatchFields(
     ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
     ...(settings.scaling !== undefined && { scaling: settings.scaling }),
     ...(deployment?.handler != null &&
-      (spec.purpose !== 'run' || spec.secrets.length > 0) && { ownProcess: true }),
+      spec.purpose === 'run' &&
+      spec.secrets.length === 0 &&
+      supports(tables.featureLevel, 'instances') && { reuseProcess: true }),
   });
 }

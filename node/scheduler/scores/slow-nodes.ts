@@ -44,10 +44,12 @@ export class SlowNodes {
   /** That a run has succeeded on `node`. */
   ran({ spec, result }: Run, node: NodeId): void {
     const { tables, clock, logger } = this.#deps;
-    if (spec.purpose !== 'run' || result === null || result.warm) return;
+    if (spec.purpose !== 'run' || result === null) return;
     const alike = tables
       .runTimes(spec.taskId, { withGuessed: true })
-      .filter(({ inputSize }) => inputSize === spec.inputSize);
+      .filter(
+        ({ inputSize, warm = false }) => inputSize === spec.inputSize && warm === (result.warm ?? false),
+      );
     const [seconds, usual] = [result.executionTimeNs / 1e9, usualSeconds(spec, alike, [])];
     if (usual === null || seconds < LEAST_SECONDS) return;
     if (seconds < MUCH_LONGER * usual) {

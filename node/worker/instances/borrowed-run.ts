@@ -41,8 +41,8 @@ const NO_USAGE: ProgramUsage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMem
 const INTERRUPTED: LaunchFailure = { code: 'NO_ROOM', message: 'another run stopped the shared process' };
 
 export function mayBorrow(dispatch: Dispatch): boolean {
-  const { deployment, build, measure, ownProcess, inputs = [], outputs = [], args = [] } = dispatch;
-  if (deployment?.handler == null || build !== undefined || measure !== null || ownProcess) return false;
+  const { deployment, build, measure, reuseProcess, inputs = [], outputs = [], args = [] } = dispatch;
+  if (deployment?.handler == null || build !== undefined || measure !== null || !reuseProcess) return false;
   return inputs.length + outputs.length + args.length === 0 && scalingOf(dispatch).idleTimeoutMs > 0;
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { KEPT_SIZES, KEPT_TIMES } from '../../../node/state/run-times.ts';
 import { Tables } from '../../../node/state/tables.ts';
+import { evidenceOf } from '../../../predictor/evidence.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
 import { assignment, finish, LLC, spec, TASK, tablesWithTask } from './fixtures.ts';
@@ -24,6 +25,28 @@ function setUp() {
 }
 
 describe('run times', () => {
+  test('warm handler calls replace cold ones, and are compared only with a benchmark of warm calls', () => {
+    const { run, of } = setUp();
+    const cold = { seconds: 1, result: { value: { json: '1' } } };
+    run(cold);
+    for (let count = 0; count < 32; count++) run({ seconds: 0.1, result: { ...cold.result, warm: true } });
+    run(cold);
+    assert.deepEqual(
+      of()[0]?.times.map(({ seconds }) => seconds),
+      Array(32).fill(0.1),
+    );
+    const points = [{ ways: 4, seconds: [1, 1, 1, 1] }];
+    const profile = {
+      ...LLC,
+      inputSize: of()[0]?.inputSize ?? 0,
+      profiler: 'wallclock',
+      measuredAtMs: 0,
+      points,
+    };
+    assert.equal(evidenceOf([profile], of(), 20_000).drift, null);
+    assert.notEqual(evidenceOf([{ ...profile, calls: 3 }], of(), 20_000).drift, null);
+  });
+
   test('a run that succeeded leaves its time, with where it ran', () => {
     const { run, of, tables } = setUp();
     run({ result: { enforcement: 'enforced' } });

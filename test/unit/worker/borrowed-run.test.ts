@@ -56,7 +56,7 @@ describe('durable runs on resident processes', () => {
     const inputs = [{ name: 'data', ...(await node.store('x')) }];
     const secrets = [{ name: 'KEY', value: Buffer.from('x') }];
     for (const change of [
-      { ownProcess: true },
+      { reuseProcess: false },
       { inputs },
       scaled({ idleTimeoutMs: 0 }),
       { taskId: 'other' },

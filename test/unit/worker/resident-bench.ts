@@ -46,6 +46,7 @@ export async function residentBench(options: LaunchBenchOptions) {
         ways: 1,
         timeLimitMs: 300_000,
       },
+      reuseProcess: true,
       deployment: { handler: { runtime, file, name: 'handler' }, dependencies: null },
       ...changes,
     });

@@ -12,6 +12,7 @@ import { WorkerBench } from './worker-bench.ts';
 
 const ORDER = dispatchOf({
   ...{ domain: 0, ways: 2, timeLimitMs: 5000, scaling: { ...DEFAULT_SCALING, concurrency: 2 } },
+  reuseProcess: true,
   deployment: { handler: { runtime: 'python', file: 'app.py', name: 'handler' }, dependencies: null },
 });
 
@@ -95,6 +96,9 @@ test('an instance holds ways only while allocated, and moves with its children',
   };
   await node.resident.allocate({ ...ORDER, domain: 16, attempt: 2 });
   assert.deepEqual([node.states(), node.processes[0]?.cpus, entered], [['running'], [2], [100, 101]]);
+  await node.resident.allocate(null);
+  await node.run('borrower', 'good', { domain: 16 });
+  assert.deepEqual(entered, [100, 101, 100, 101]);
   await node.resident.close();
   assert.deepEqual([node.bench.free(), node.states()], [[8, 4], ['ended']]);
 });
