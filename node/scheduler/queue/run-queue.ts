@@ -12,14 +12,7 @@ import type { Unschedulable } from '../plan.ts';
 import { constraintKey } from '../stack.ts';
 import type { ConcurrencyLimits } from './concurrency-limits.ts';
 import type { FairShare } from './fair-share.ts';
-import { isBefore, TenantQueue, type Waiting, type Wish } from './tenant-queue.ts';
-
-/** A run that isn't over. */
-interface Known {
-  readonly number: number;
-  /** Null: it has its place, or is about to. */
-  waiting: Waiting | null;
-}
+import { isBefore, type Known, TenantQueue, type Waiting, type Wish } from './tenant-queue.ts';
 
 type Order = Pick<FairShare, 'pathOf' | 'order' | 'arrive' | 'obstacle'>;
 type Limits = Pick<ConcurrencyLimits, 'limited' | 'isFull'>;
@@ -31,6 +24,8 @@ export class RunQueue {
   readonly #known = new Map<string, Known>();
   /** Tenants of which some wait. */
   readonly #parties = new Map<string, TenantQueue>();
+  /** The entry that `queue` has just yielded. It usually leaves next, and a lookup in a long queue misses the CPU cache. */
+  #offered: Waiting | null = null;
   #made = 0;
   #size = 0;
 
@@ -59,7 +54,8 @@ export class RunQueue {
 
   /** It waits no more: it has its place, or is about to. */
   leave(id: string): void {
-    const known = this.#known.get(id);
+    const offered = this.#offered;
+    const known = offered?.run.spec.id === id && this.#waits(offered) ? offered.known : this.#known.get(id);
     if (known !== undefined) this.#leave(known);
   }
 
@@ -75,28 +71,30 @@ export class RunQueue {
    * @param most those that ask for more ways are left out
    */
   *queue(most = () => Number.POSITIVE_INFINITY): Generator<Run, void, Unschedulable | undefined> {
-    const closed = new Set<string>();
+    let closed: Set<string> | undefined;
     let least = Number.POSITIVE_INFINITY;
     const isOpen = ({ ways, demand, limited }: Wish): boolean =>
-      (ways !== null || !closed.has(demand)) && (limited === null || !this.#limits.isFull(limited));
+      (ways !== null || !closed?.has(demand)) && (limited === null || !this.#limits.isFull(limited));
     const aside: Waiting[] = [];
     try {
       for (;;) {
         const next = this.#first(Math.min(most(), least - 1), isOpen);
         if (next === null) return;
         const { run, wish, party } = next;
+        this.#offered = next;
         const hopeless = yield run;
         if (hopeless === true) {
-          if (wish.ways === null) closed.add(wish.demand);
+          if (wish.ways === null) closed = (closed ?? new Set<string>()).add(wish.demand);
           else least = wish.ways;
         } else if (typeof hopeless === 'string') {
-          closed.add(party.setApart(next, hopeless).demand);
+          closed = (closed ?? new Set<string>()).add(party.setApart(next, hopeless).demand);
         } else if (this.#waits(next)) {
           party.hide(next);
           aside.push(next);
         }
       }
     } finally {
+      this.#offered = null;
       for (const each of aside) if (this.#waits(each)) each.party.show(each);
     }
   }
@@ -143,7 +141,7 @@ export class RunQueue {
   }
 
   #waits(waiting: Waiting): boolean {
-    return this.#known.get(waiting.run.spec.id)?.waiting === waiting;
+    return waiting.known.waiting === waiting;
   }
 
   #enter(run: Run, known: Known): void {
@@ -153,6 +151,7 @@ export class RunQueue {
     this.#parties.set(tenant, party);
     known.waiting = {
       run,
+      known,
       party,
       wish: wishOf(spec, this.#limits.limited(spec)),
       priority: spec.priority ?? 0,

@@ -19,8 +19,16 @@ export interface Wish {
   readonly isApart?: boolean;
 }
 
+/** A run that isn't over. */
+export interface Known {
+  readonly number: number;
+  /** Null: it has its place, or is about to. */
+  waiting: Waiting | null;
+}
+
 export interface Waiting extends InLine<Waiting> {
   readonly run: Run;
+  readonly known: Known;
   readonly party: TenantQueue;
   wish: Wish;
   readonly priority: number;
