@@ -4,7 +4,7 @@
  */
 import Type from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
-import { listOf, type Value, whole } from '../../protocols/schema/fields.ts';
+import { listOf, oneOf, type Value, whole } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
@@ -42,9 +42,14 @@ const ProcessCounts = Type.Object({
   ),
   streamed: Distances,
   scattered: Distances,
+  marker: Type.Optional(oneOf(['begin', 'end'], { description: 'A handler call began or ended after these counts.' })),
+  undecoded: Type.Optional(Type.Literal(true, { description: 'The process failed after an illegal instruction.' })),
 });
 /** Of one process, or of a program that it was until it became another. */
 export type ProcessCounts = Value<typeof ProcessCounts>;
+
+export const ILLEGAL_INSTRUCTION =
+  'the program received SIGILL under valgrind, so its cache need is unknown; valgrind cannot execute some instructions, such as AVX-512, AMX and SVE: build without them (no -march=native), or benchmark with resctrl';
 
 /** Failure: a sentence that says what is wrong with the lines. */
 export async function readCounts(
@@ -54,6 +59,7 @@ export async function readCounts(
   for await (const line of lines) {
     const found = parseLine(line);
     if (found === null) return fail("valgrind's counts can't be read");
+    if (found.undecoded) return fail(ILLEGAL_INSTRUCTION);
     if (processes.push(found) > MOST_PROCESSES)
       return fail(`it started more than ${MOST_PROCESSES} programs`);
   }

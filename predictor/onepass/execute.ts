@@ -3,9 +3,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Outcome } from '../../protocols/schema/outcome.ts';
+import { fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheGeometry } from '../types.ts';
-import { type ProcessCounts, readCounts } from './counts.ts';
+import { ILLEGAL_INSTRUCTION, type ProcessCounts, readCounts } from './counts.ts';
 import { type OnePassTool, onePassWords, verbatim } from './tool.ts';
 
 const COUNTS_FD = 3;
@@ -28,6 +28,7 @@ export async function executeOnce(
     /** As of `OnePassOptions`. */
     readonly stacks?: readonly CacheGeometry[];
     readonly environment: Readonly<Record<string, string | undefined>>;
+    readonly cwd?: string;
     /** Whether the program inherits the standard streams. */
     readonly attached?: boolean;
     /** Kills the program. */
@@ -46,6 +47,7 @@ export async function executeOnce(
       log: verbatim(log),
     });
     const child = spawn(valgrind, [...args, ...words], {
+      cwd: options.cwd,
       env: { ...options.environment, VALGRIND_LIB: tool.folder },
       stdio: options.attached
         ? ['inherit', 'inherit', 'inherit', counts.fd]
@@ -63,7 +65,7 @@ export async function executeOnce(
       child.once('close', (code, killer) => resolve(code ?? killer ?? 1));
     });
     await using told = await open(path);
-    const processes = await readCounts(told.readLines());
+    const processes = ending === 'SIGILL' ? fail(ILLEGAL_INSTRUCTION) : await readCounts(told.readLines());
     return { processes, ending, said };
   } finally {
     await rm(folder, { recursive: true, force: true });

@@ -8,6 +8,9 @@
  *     --counts-fd=N                     where to: a line of JSON for each process, and for each program it became
  *     --stacks=SETSxDEPTH[,SETSxDEPTH]  counts the depth in these sets, too; else distances alone, which takes less time
  *
+ * A runtime delimits handler calls with fsync(CALL_BEGINS) and fsync(CALL_ENDS), which otherwise just fail. Each
+ * marker writes a line and resets the counters. The simulated caches stay warm.
+ *
  * counts.ts reads it. Needs Linux on x64 or arm64, and Node's package of valgrind's library (build.ts).
  */
 #include "pub_tool_basics.h"
@@ -31,6 +34,8 @@ extern Int VG_(fcntl)(Int fd, Int command, Addr value);
 extern XArray *VG_(args_for_valgrind);
 
 #define FORMAT 1
+#define CALL_BEGINS 0x7f5c0001
+#define CALL_ENDS 0x7f5c0002
 #define LINE_SHIFT 6
 #define PAGE_SHIFT 12
 #define PAGE_LINES (1 << (PAGE_SHIFT - LINE_SHIFT))
@@ -248,6 +253,9 @@ static Bool is_streamed(UWord line) {
 
 static ULong instructions, accesses, code_misses, data_misses;
 
+/* Set at an instruction that valgrind cannot decode. Cleared if the program recovers, as after probing the CPU. */
+static ULong undecoded;
+
 static inline UInt deeper(UInt a, UInt b) { return a > b ? a : b; }
 
 /* One access that missed the first level; one over two lines lies as deep as the deeper of them. */
@@ -413,6 +421,8 @@ static IRSB *instrument(VgCallbackClosure *closure, IRSB *given, const VexGuestL
     addStmtToIRSB(draft.block, statement);
   }
   add_instructions(&draft);
+  if (given->jumpkind == Ijk_NoDecode)
+    addStmtToIRSB(draft.block, IRStmt_Store(ENDNESS, mkIRExpr_HWord((HWord)&undecoded), IRExpr_Const(IRConst_U64(1))));
   return draft.block;
 }
 
@@ -453,7 +463,7 @@ static void say_word(const HChar *word) {
 
 static void forget_counts(void) {
   lines_before = line_count;
-  instructions = accesses = code_misses = data_misses = 0;
+  instructions = accesses = code_misses = data_misses = undecoded = 0;
   for (UInt i = 0; i < geometry_count; i++) {
     VG_(memset)(geometries[i].hits, 0, sizeof geometries[i].hits);
     geometries[i].misses = 0;
@@ -463,7 +473,7 @@ static void forget_counts(void) {
 }
 
 /* In one piece, for other processes write there, too. */
-static void tell(void) {
+static void tell(const HChar *marker) {
   struct vg_stat found;
   if (instructions == 0 || VG_(fstat)(counts_fd, &found) != 0 || found.size > MOST_BYTES) return;
   length = 0;
@@ -484,12 +494,14 @@ static void tell(void) {
   say("]");
   say_distances("streamed", &streamed);
   say_distances("scattered", &scattered);
+  if (marker != NULL) say(",\"marker\":\"%s\"", marker);
+  else if (undecoded) say(",\"undecoded\":true");
   say("}\n");
   VG_(write)(counts_fd, text, (Int)length);
   forget_counts();
 }
 
-static void finish(Int status) { tell(); }
+static void finish(Int status) { tell(NULL); }
 
 /* What its parent had done is its parent's; what that had in the cache is there. */
 static void begin_child(ThreadId thread) { forget_counts(); }
@@ -500,9 +512,9 @@ static void begin_child(ThreadId thread) { forget_counts(); }
  * The program is about to become another, which begins with valgrind anew. Descriptors of valgrind's own are closed then,
  * and have other numbers after each start: it gets this one, and is told its number.
  */
-static void before_call(ThreadId thread, UInt number, UWord *arguments, UInt count) {
-  if (number != __NR_execve && number != __NR_execveat) return;
-  tell();
+static void before_exec(void) {
+  undecoded = 0;
+  tell(NULL);
   VG_(fcntl)(counts_fd, VKI_F_SETFD, 0);
   for (Int i = 0; i < VG_(sizeXA)(VG_(args_for_valgrind)); i++) {
     HChar **argument = VG_(indexXA)(VG_(args_for_valgrind), i);
@@ -511,6 +523,13 @@ static void before_call(ThreadId thread, UInt number, UWord *arguments, UInt cou
     VG_(snprintf)(renamed, sizeof renamed, COUNTS_FD "%d", counts_fd);
     *argument = renamed;
   }
+}
+
+static void before_call(ThreadId thread, UInt number, UWord *arguments, UInt count) {
+  if (number == __NR_execve || number == __NR_execveat) before_exec();
+  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_BEGINS) tell("begin");
+  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_ENDS) tell("end");
+  else if (number == __NR_exit_group && (UInt)arguments[0] == 0) undecoded = 0;
 }
 
 static void after_call(ThreadId thread, UInt number, UWord *arguments, UInt count, SysRes result) {}

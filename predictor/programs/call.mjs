@@ -1,0 +1,18 @@
+/** Calls the handler of index.mjs eight times between the markers of onepass.c: call.mjs EVENT */
+import { fsyncSync } from 'node:fs';
+
+const { handler } = await import(`${process.cwd()}/index.mjs`);
+
+function mark(descriptor) {
+  try {
+    fsyncSync(descriptor);
+  } catch {
+    // The descriptor does not exist.
+  }
+}
+
+for (let call = 0; call < 8; call++) {
+  mark(0x7f5c0001);
+  JSON.stringify(await handler(JSON.parse(process.argv[2])));
+  mark(0x7f5c0002);
+}
