@@ -29,7 +29,7 @@ export interface CachegrindSummary {
 const L1_MISS_CYCLES = 10;
 const LL_MISS_CYCLES = 100;
 /** Cycles become seconds on a machine of 1 GHz: only their ratio means something. */
-const CYCLES_PER_SECOND = 1e9;
+export const CYCLES_PER_SECOND = 1e9;
 
 /** It stands in a note for people. */
 const MOST_COMMAND_CHARACTERS = 120;

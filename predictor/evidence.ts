@@ -11,7 +11,7 @@ import { withoutOutliers } from './robust.ts';
 import { type MeasuredCurve, seesCache } from './types.ts';
 import { type EvidenceRuns, isPositive, type Watched, type WatchedSeries, watch } from './watched-runs.ts';
 
-export interface EvidenceProfile {
+export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
   readonly inputSize: number;
   readonly profiler: string;
   readonly wayBytes: number;
@@ -173,7 +173,7 @@ function fading(
   return { sinceMs: drift.sinceMs, timeWeight, cacheWeight };
 }
 
-interface AgedCurve {
+interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
   readonly inputSize: number;
   readonly profiler: string;
   readonly wayBytes: number;
@@ -201,9 +201,10 @@ function weightOf(profiler: string, atMs: number, fade: Fading | null): number {
 }
 
 function agedProfile(profile: EvidenceProfile, fade: Fading | null): AgedCurve {
-  const { inputSize, profiler, wayBytes, points, measuredAtMs: atMs } = profile;
+  const { inputSize, profiler, wayBytes, points, hierarchy, reuse, measuredAtMs: atMs } = profile;
   const weight = weightOf(profiler, atMs, fade);
-  return { inputSize, profiler, wayBytes, points, origin: 'benchmark', weight, atMs };
+  const simulation = { ...(hierarchy && { hierarchy }), ...(reuse && { reuse }) };
+  return { inputSize, profiler, wayBytes, points, ...simulation, origin: 'benchmark', weight, atMs };
 }
 
 /** What was made of the runs before, by the side of which change. */

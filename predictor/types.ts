@@ -6,6 +6,7 @@
  * evidence     the measured curves of one task: benchmarks, and the times of its runs
  * band         between the quantiles 5 % and 95 % of the slowdown
  */
+import type { Hierarchy, Reuse } from '../protocols/schema/simulation.ts';
 import type { ModelScore, TrainingExtent } from '../protocols/schema/model.ts';
 import type { SlowdownTail } from './slowdown-tail.ts';
 
@@ -26,6 +27,11 @@ export interface MeasuredCurve {
   readonly weight?: number;
   /** Pages that the program got at this input size; absent: nobody counted. */
   readonly pages?: number;
+  /** Absent if the curve was timed, or simulated without an L2 at a flat cost per miss. */
+  readonly hierarchy?: Hierarchy;
+  readonly reuse?: Reuse;
+  /** Seconds lost if all accesses at each distance of `BIN_BYTES` miss. `projected` derives it from `reuse`. */
+  readonly stalls?: Float64Array | undefined;
 }
 
 /** Whether its times say anything about cache. */

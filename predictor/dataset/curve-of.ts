@@ -14,8 +14,9 @@ export function curveOf(
   counts: Counts,
   geometry: CacheGeometry,
   missesOf: (counts: Counts, geometry: CacheGeometry) => number = expectedMisses,
+  mostWays = MOST_DEPTH,
 ): FunctionCurve {
-  const all = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => {
+  const all = waysToTell(geometry.ways, mostWays).map((ways) => {
     const llMisses = Math.round(missesOf(counts, { ...geometry, ways }));
     const l1Misses = counts.codeMisses + counts.dataMisses;
     return { ways, seconds: estimate([{ iRefs: counts.instructions, l1Misses, llMisses }]).seconds };
@@ -34,4 +35,4 @@ export function curveOf(
 const PAGE_BYTES = 4096;
 
 /** The kernel gives about as many when it runs by itself. */
-const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number => Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);
+export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number => Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);

@@ -15,6 +15,8 @@ export interface FunctionCurve {
   readonly beyond?: readonly CurvePoint[];
   /** That the program uses; absent: not known. */
   readonly pages?: number;
+  /** See `MeasuredCurve.stalls`. */
+  readonly stalls?: Float64Array;
 }
 
 /** Curves that were measured on one cache. */

@@ -4,6 +4,7 @@
  * time with k ways is a line in the simulated one all the same, `t(k) = A + c M(k)`, and runs in held ways tell it.
  * Pure.
  */
+import { projected } from '../hierarchy/simulation.ts';
 import type { CacheGeometry, Calibration, MeasuredCurve, Prediction, Predictor } from '../types.ts';
 import { KnownCurve } from './known-curve.ts';
 import { widened } from './widen.ts';
@@ -53,10 +54,11 @@ export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGe
  */
 export function predictOnMachine(
   predictor: Pick<Predictor, 'predict'>,
-  known: readonly MeasuredCurve[],
+  evidence: readonly MeasuredCurve[],
   inputSize: number,
   geometry: CacheGeometry,
 ): Prediction {
+  const known = ofOneCostModel(evidence, inputSize).map((curve) => projected(curve, geometry));
   const calibration = calibrationOf(known, geometry);
   if (calibration === null) return predictor.predict(known, inputSize, geometry);
   const { price, aim } = calibration;
@@ -67,7 +69,14 @@ export function predictOnMachine(
   const isTimed = own.some((curve) => isHeld(curve, geometry)) && !own.some(isSimulated);
   if (isTimed) return { ...prediction, calibration };
   const spread = Math.hypot(Math.log(aim) / CAUTION, LEAST_SPREAD);
-  return { ...prediction, quantiles: widened(prediction, spread), calibration };
+  return { ...prediction, quantiles: widened(prediction, spread, BIAS), calibration };
+}
+
+/** Profiles of earlier releases price misses differently. Mixing both kinds would look like a change with input size. */
+function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): readonly MeasuredCurve[] {
+  const distance = (curve: MeasuredCurve): number => Math.abs(Math.log1p(curve.inputSize) - Math.log1p(inputSize));
+  const [nearest] = known.filter(isSimulated).toSorted((a, b) => distance(a) - distance(b));
+  return known.filter((curve) => !isSimulated(curve) || !curve.hierarchy === !nearest?.hierarchy);
 }
 
 /** So many times as much lost by the lack of cache, or won by more of it. */
@@ -78,7 +87,7 @@ function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number):
     ways,
     seconds: seconds.map((value) => full * priced(value / full, price)),
   }));
-  return { ...curve, points };
+  return { ...curve, points, stalls: curve.stalls?.map((seconds) => price * seconds) };
 }
 
 const priced = (level: number, price: number): number => Math.max(LEAST_TIME, 1 + price * (level - 1));

@@ -33,6 +33,8 @@ const FEWEST_WAYS = 8;
 const LARGEST = 2;
 /** Of the questions it is so often known how many pages the program gets at the size asked for. */
 const RAN_SHARE = 0.6;
+/** The other one-pass curves have no reuse distances, like the profiles of earlier releases. */
+const STALLS_SHARE = 0.7;
 /** A curve is taken for known between points that differ by no more, in log. */
 const TIGHT = 0.03;
 
@@ -146,7 +148,7 @@ function amplify(curve: MeasuredCurve, geometry: CacheGeometry, amplitude: numbe
     ways,
     seconds: seconds.map((value) => full * Math.max(0.01, 1 + amplitude * (value / full - 1))),
   }));
-  return { ...curve, points };
+  return { ...curve, points, stalls: curve.stalls?.map((seconds) => amplitude * seconds) };
 }
 
 /** All numbers of ways by one execution, those beyond the cache, too. */
@@ -156,16 +158,17 @@ const ONE_PASS = 'one pass';
 function revealer(random: () => number, noise: number) {
   const normal = normalFrom(random);
   const budget = pick([...Array<typeof ONE_PASS>(16).fill(ONE_PASS), 2, 3, 4, 5, 6, 99, 99, 0, 0, 0], random);
+  const hasStalls = random() < STALLS_SHARE;
   const extras = pick([0, 1, 1, 2, 3, 4, 5], random);
   return (whole: MeasuredCurve, geometry: CacheGeometry): MeasuredCurve => {
-    if (budget === ONE_PASS) return whole;
+    if (budget === ONE_PASS) return hasStalls ? whole : { ...whole, stalls: undefined };
     const curve = cut(whole, geometry);
     const chosen = budget === 0 ? atRandom(curve, extras, random) : asBenchmarked(curve, geometry, budget);
     const points = chosen.map(({ ways, seconds }) => ({
       ways,
       seconds: noise === 0 ? seconds : seconds.map((value) => value * Math.exp(noise * normal())),
     }));
-    return { ...curve, points };
+    return { ...curve, points, stalls: undefined };
   };
 }
 

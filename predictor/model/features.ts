@@ -4,6 +4,7 @@
  * which one to believe, from how many bytes there are for a unit of input, from a second curve, and from footprints.
  * Only ratios of times count: seconds of a simulated cache are none of any machine. Pure.
  */
+import { byHierarchy, HIERARCHY_COLUMNS } from './by-hierarchy.ts';
 import type { CacheGeometry } from '../types.ts';
 import { byDistances, OF_DISTANCES } from './by-distances.ts';
 import { byFootprints, OF_FOOTPRINTS } from './footprints.ts';
@@ -15,7 +16,7 @@ import type { ModelWeights } from './weights-file.ts';
 import type { Witnesses } from './witnesses.ts';
 
 /** Changes whenever the columns do, so that weights for others are refused. */
-export const FEATURE_VERSION = 4;
+export const FEATURE_VERSION = 5;
 
 const POWERS = [0, 0.5, 1, 1.5, 2, 3];
 const LINE_POWERS = [0, 1, 2];
@@ -32,17 +33,19 @@ const OF_WAYS_BY_PAIR = 3 * POWERS.length + DECIDING + 6;
 /** Version 3 added the columns of footprints at the end, and version 4 those of distances at both ends. */
 export const FEATURE_COUNT_2 = OF_QUESTION + OF_PAIR + OF_WAYS + OF_WAYS_BY_PAIR;
 export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + OF_FOOTPRINTS;
-export const FEATURE_COUNT = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
-const OLDER_COUNTS: Readonly<Record<number, number>> = { 2: FEATURE_COUNT_2, 3: FEATURE_COUNT_3 };
+const FEATURE_COUNT_4 = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
+/** Version 5 appended the sharpness of both curves and the columns of the hierarchy. */
+export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS;
+const OLDER_COUNTS: Readonly<Record<number, number>> = { 2: FEATURE_COUNT_2, 3: FEATURE_COUNT_3, 4: FEATURE_COUNT_4 };
 
-/** Weights of versions 2 and 3 go on to answer, and to be trained: they make nothing of later columns at first. */
+/** Gives the later columns zero weight, so that weights of versions 2 to 4 predict what they did and can be trained. */
 export function upgraded(weights: ModelWeights): ModelWeights {
   const { featureVersion, mean, deviation, ensemble } = weights;
   if (mean.length !== OLDER_COUNTS[featureVersion]) return weights;
   const padded = (array: Float32Array, value = 0): Float32Array => {
     const aColumn = array.length / mean.length;
     const longer = new Float32Array(FEATURE_COUNT * aColumn).fill(value);
-    longer.set(array, OF_DISTANCES.shared * aColumn);
+    longer.set(array, featureVersion < 4 ? OF_DISTANCES.shared * aColumn : 0);
     return longer;
   };
   return {
@@ -91,6 +94,8 @@ export function featuresOf(
   const byFirst = byWays(view);
   const byPair = pair && byWaysOfPair(pair);
   const byPages = byFootprints({ first, pages }, size, geometry);
+  const recorded = byHierarchy({ first, second, pages }, size, geometry);
+  const cliffs = [sharpness(first), second ? sharpness(second) : 0];
   const values = new Float32Array(rows * FEATURE_COUNT);
   for (let row = 0; row < rows; row++) {
     const start = row * FEATURE_COUNT;
@@ -99,6 +104,7 @@ export function featuresOf(
     if (byPair) values.set(byPair(row + 1), start + shared.length + OF_WAYS);
     if (byPages) values.set(byPages(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_2);
     values.set(sharp.byWays(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_3);
+    values.set(cliffs.concat(recorded(row + 1)), start + FEATURE_COUNT_4);
   }
   return { rows, columns: FEATURE_COUNT, values, shared: shared.length };
 }
@@ -145,6 +151,14 @@ function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): num
 function steepness(curve: KnownCurve): number {
   const height = (curve.levels[0] ?? 0) - curve.end;
   return Math.log2(curve.waysFor(height / 2) / curve.waysFor(height / 20));
+}
+
+/** How abruptly the curve flattens, at most. Random page placement keeps this small; placement by address does not. */
+function sharpness({ ways, levels }: KnownCurve): number {
+  const slope = (i: number): number => 0.002 + ((levels[i - 1] ?? 0) - (levels[i] ?? 0)) / ((ways[i] ?? 1) - (ways[i - 1] ?? 0));
+  let most = 0;
+  for (let i = 1; i < ways.length - 1; i++) most = Math.max(most, Math.log(slope(i) / slope(i + 1)));
+  return clamp(most / 2, 0, 3);
 }
 
 /** Two curves, and what follows if the working set goes on growing as it did between them. */

@@ -44,6 +44,7 @@ export class KnownCurve {
   readonly weight: number;
   /** Null: nobody counted. */
   readonly pages: number | null;
+  readonly stalls: Float64Array | null;
   readonly #times: readonly number[];
 
   private constructor(
@@ -55,6 +56,7 @@ export class KnownCurve {
     this.seesCache = seesCache(curve);
     this.weight = curve.weight ?? 1;
     this.pages = curve.pages ?? null;
+    this.stalls = curve.stalls ?? null;
     this.ways = points.map((point) => point.ways);
     this.wayShare = curve.wayBytes / geometry.wayBytes;
     const seconds = fallingFit(points.map((point) => point.seconds));

@@ -4,19 +4,16 @@
  * caches of any size (prior-fitted networks: Müller et al., ICLR 2022). Distances that grow with a power of the input
  * size, each part by its own, are those of Ding and Zhong, PLDI 2003. Pure.
  */
-import { MOST_DEPTH, poissonTail, waysToTell } from '../onepass/counts.ts';
+import { BIN_BYTES, BINS_PER_DOUBLING, binOf, weighted } from '../hierarchy/miss-odds.ts';
+import { drawCache } from './prior-caches.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { Family } from './examples.ts';
 import { PAGE_BYTES } from './footprints.ts';
 
 const KIB = 1024;
-const WAYS = 16;
-const WAY_BYTES = [128, 128, 128, 256, 512, 1024, 2048].map((kib) => kib * KIB);
+const SMALLEST_WAY_BYTES = 128 * KIB;
 const SIZES = 6;
-/** Distances are told in ways, from 2^-6 to 2^10 of them, in so many steps for each doubling. */
-const A_DOUBLING = 8;
-const DISTANCES = Array.from({ length: 16 * A_DOUBLING + 1 }, (_, i) => 2 ** (i / A_DOUBLING - 6));
 
 /** Memory that is used again and again. */
 interface Part {
@@ -53,21 +50,15 @@ interface Program {
 /** The same seed gives the same functions. */
 export function syntheticFamilies(count: number, seed: number): Family[] {
   const random = randomFrom(seed);
-  const oddsOfMiss = waysToTell(WAYS, MOST_DEPTH).map((ways) => ({
-    ways,
-    odds: DISTANCES.map((distance) => poissonTail(ways, distance)),
-  }));
   return Array.from({ length: count }, (_, i) => {
-    const geometry = { ways: WAYS, wayBytes: pick(WAY_BYTES, random) };
-    const program = drawProgram(WAYS * geometry.wayBytes, random);
+    const { geometry, isByAddress, missOdds } = drawCache(random);
+    const program = drawProgram(geometry.ways * geometry.wayBytes, random);
     const sizes = drawSizes(program, geometry, random);
     const curves = sizes.map((size): MeasuredCurve => {
       const { costs, pages } = execute(program, size, geometry, random);
-      const points = oddsOfMiss.map(({ ways, odds }) => ({
-        ways,
-        seconds: [costs.reduce((sum, cost, at) => sum + cost * (odds[at] ?? 1), 1)],
-      }));
-      return { inputSize: size, wayBytes: geometry.wayBytes, profiler: 'cachegrind', points, pages };
+      const points = missOdds.map(({ ways, odds }) => ({ ways, seconds: [1 + weighted(costs, odds)] }));
+      const curve = { inputSize: size, wayBytes: geometry.wayBytes, profiler: 'cachegrind', points, pages };
+      return isByAddress ? curve : { ...curve, stalls: costs };
     });
     return { name: `synthetic ${i}`, geometry, curves };
   });
@@ -79,7 +70,7 @@ function drawSizes(
   { ways, wayBytes }: CacheGeometry,
   random: () => number,
 ): number[] {
-  const around = ways * (random() < 0.5 ? wayBytes : between(Math.min(...WAY_BYTES), wayBytes, random));
+  const around = ways * (random() < 0.7 ? wayBytes : between(SMALLEST_WAY_BYTES, wayBytes, random));
   const [least, most] = [between(1 / 32, 1 / 5, random), between(1.2, 6, random)];
   const sizes = Array.from({ length: SIZES }, (_, step) => {
     const bytes = around * least * (most / least) ** ((step + random() - 0.5) / (SIZES - 1));
@@ -101,7 +92,9 @@ function drawProgram(cache: number, random: () => number): Program {
     shape: shape(),
     drift: random() < 0.6 ? 0 : 0.25 * normalFrom(random)(),
   });
-  const fixedBytes = isInterpreted ? between(10 * KIB, 300 * KIB, random) : between(KIB, 30 * KIB, random);
+  // On a large cache some programs have large fixed parts, such as a model or a dictionary.
+  const fixedUnit = KIB * (random() < 0.6 ? 1 : (cache / (2048 * KIB)) ** Math.sqrt(random()));
+  const fixedBytes = fixedUnit * (isInterpreted ? between(10, 300, random) : between(1, 30, random));
   const parts: Part[] = [];
   if (random() < 0.9) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: loudest }));
   while (random() < 0.5) {
@@ -109,18 +102,20 @@ function drawProgram(cache: number, random: () => number): Program {
     parts.push(part({ fixedBytes, bytes, cost, growth: pick([0, 0.5, 1, 1, 1, 1, 1, 1], random) }));
   }
   if (isInterpreted) {
-    const loop = { fixedBytes: between(50 * KIB, 300 * KIB, random), cost: between(0.05, 2, random) };
+    const loop = { fixedBytes: fixedUnit * between(50, 300, random), cost: between(0.05, 2, random) };
     parts.push(part({ ...loop, bytes: 0, growth: 0 }));
   }
   const startBytes = isInterpreted
-    ? pick([2, 2, 9], random) * between(600 * KIB, 1600 * KIB, random)
+    ? pick([2, 2, 9], random) * fixedUnit * between(600, 1600, random)
     : between(30 * KIB, 600 * KIB, random);
   return {
     power,
-    unitBytes: power === 1 ? between(isInterpreted ? 50 : 3, 2000, random) : between(1, 40, random),
+    // Large inputs are sometimes counted in large units.
+    unitBytes: (random() < 0.7 ? 1 : fixedUnit / KIB) * (power === 1 ? between(isInterpreted ? 50 : 3, 2000, random) : between(1, 40, random)),
     parts,
     start: {
-      work: isInterpreted ? between(0.1, 3, random) : 0,
+      // The profile of a handler excludes start-up.
+      work: isInterpreted && random() < 0.7 ? between(0.1, 3, random) : 0,
       part: {
         fixedBytes: startBytes,
         bytes: 0,
@@ -136,7 +131,7 @@ function drawProgram(cache: number, random: () => number): Program {
   };
 }
 
-/** @returns for each of `DISTANCES` what it costs if its accesses miss, relative to the work that needs no cache */
+/** @returns for each of `BIN_BYTES` what it costs if its accesses miss, relative to the work that needs no cache */
 function execute(
   { power, unitBytes, parts, start, effort, touched, unrest }: Program,
   inputSize: number,
@@ -148,13 +143,13 @@ function execute(
   const data = about(unitBytes * inputSize ** power);
   const filled = data / (ways * wayBytes);
   const bytesOf = (part: Part): number => part.fixedBytes + part.bytes * filled ** part.growth;
-  const costs = new Float64Array(DISTANCES.length);
+  const costs = new Float64Array(BIN_BYTES.length);
   const add = (part: Part, share: number): void => {
-    const [widest, cost] = [bytesOf(part) / wayBytes, about(share * part.cost * filled ** part.drift)];
-    for (let at = 0, before = 0; before < 1 && at < costs.length; at++) {
-      const within = Math.min(1, (DISTANCES[at + 1] ?? widest) / widest) ** part.shape;
-      costs[at] = (costs[at] ?? 0) + cost * (within - before);
-      before = within;
+    const nearer = 2 ** (-part.shape / BINS_PER_DOUBLING);
+    let cost = about(share * part.cost * filled ** part.drift);
+    for (let bin = Math.round(binOf(bytesOf(part))); bin >= 0 && cost > 1e-6; bin--) {
+      costs[bin] = (costs[bin] ?? 0) + cost * (1 - nearer);
+      cost *= nearer;
     }
   };
   const starting = start.work / (start.work + filled ** effort);

@@ -45,12 +45,13 @@ export function toFamilies({ geometry, curves }: CurveSet): Family[] {
   return [...Map.groupBy(curves, ({ name }) => name)].map(([name, own]) => ({
     name,
     geometry,
-    curves: own.map(({ inputSize, points, beyond = [], pages }) => ({
+    curves: own.map(({ inputSize, points, beyond = [], pages, stalls }) => ({
       inputSize,
       wayBytes: geometry.wayBytes,
       profiler: 'cachegrind',
       points: [...points, ...beyond].map(({ ways, seconds }) => ({ ways, seconds: [seconds] })),
       ...(pages !== undefined && { pages }),
+      ...(stalls && { stalls }),
     })),
   }));
 }

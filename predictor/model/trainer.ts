@@ -2,6 +2,7 @@
  * Trains the network, in three stages: from nothing on synthetic functions, which takes long and is done once; from there
  * on measured ones; and further on what a cluster has measured. Each stage repeats what those before have learned.
  */
+import { projected } from '../hierarchy/simulation.ts';
 import { hash, randomFrom } from '../random.ts';
 import { seesCache, type TrainingRequest, type TrainingResult, type TrainingTask } from '../types.ts';
 import { type Example, type Family, makeExamples, toLesson } from './examples.ts';
@@ -42,6 +43,12 @@ const PRIOR: PriorOptions = {
   questions: 25_000,
   fit: { steps: 105_000, batchSize: 512, learningRate: 3e-3, weightDecay: 6e-5 },
 };
+/** Continues from earlier weights after the features or the synthetic functions have changed. */
+export const ADAPTATION: PriorOptions = {
+  lessons: 16,
+  questions: 16_000,
+  fit: { steps: 24_000, batchSize: 512, learningRate: 2e-3, weightDecay: 6e-5 },
+};
 const MEASURED: TrainOptions = {
   questions: 16_000,
   fit: { steps: 3000, batchSize: 512, learningRate: 1e-3, weightDecay: 1e-4 },
@@ -58,11 +65,12 @@ const JUDGED_QUESTIONS = 400;
 /** Of the tasks that are kept out of a training to judge it. */
 const HELD_OUT_SHARE = 1 / 4;
 
-/** From nothing, and without any measured curve. Same seed, options and back end: same weights. */
+/** From `initial` or from random weights, without any measured curve. Same seed, options and back end: same weights. */
 export async function trainPrior(
   seed: number,
   dependencies: {
     readonly backend: TensorBackend;
+    readonly initial?: ModelWeights;
     readonly onLesson?: (number: number, all: number) => void;
   },
   { lessons, questions, fit }: PriorOptions = PRIOR,
@@ -72,8 +80,9 @@ export async function trainPrior(
     onLesson?.(number, lessons);
     return toLesson(syntheticExamples(questions, hash(seed, `lesson ${number}`)));
   };
+  const initial = dependencies.initial && upgraded(dependencies.initial);
   const first = draw(1);
-  const { mean, deviation } = momentsOf(first);
+  const { mean, deviation } = initial ?? momentsOf(first);
   let current = { number: 1, lesson: scale(first, mean, deviation) };
   const lessonAt = (step: number): Lesson => {
     const number = 1 + Math.floor((step * lessons) / fit.steps);
@@ -81,7 +90,7 @@ export async function trainPrior(
     return current.lesson;
   };
   const random = randomFrom(hash(seed, 'prior'));
-  const start = randomNetwork([FEATURE_COUNT, ...HIDDEN, THRESHOLDS.length], random);
+  const start = initial?.ensemble[0] ?? randomNetwork([FEATURE_COUNT, ...HIDDEN, THRESHOLDS.length], random);
   const ensemble = [await fitNetwork(start, lessonAt, fit, { tf: backend.tf, random })];
   return { featureVersion: FEATURE_VERSION, thresholds: THRESHOLDS, mean, deviation, ensemble };
 }
@@ -169,12 +178,13 @@ const countPoints = ({ curves }: Family): number =>
 
 /** Curves that can be compared: of one instrument and one size of ways. */
 function familiesOf({ taskId, curves }: TrainingTask): Family[] {
-  const groups = Map.groupBy(curves.filter(seesCache), ({ profiler, wayBytes }) => `${profiler} ${wayBytes}`);
+  const groups = Map.groupBy(curves.filter(seesCache), ({ profiler, wayBytes, hierarchy }) => `${profiler} ${wayBytes} ${hierarchy?.l2Bytes} ${hierarchy?.inclusive}`);
   return [...groups.values()].flatMap((own) => {
     const wayBytes = own[0]?.wayBytes ?? 1;
     const ways = Math.max(...own.flatMap(({ points }) => points.map((point) => point.ways)));
     if (!Number.isInteger(ways) || ways < 2) return [];
-    return [{ name: taskId, geometry: { ways, wayBytes }, curves: own }];
+    const geometry = { ways, wayBytes, ...own[0]?.hierarchy };
+    return [{ name: taskId, geometry, curves: own.map((curve) => projected(curve, geometry)) }];
   });
 }
 
@@ -197,9 +207,10 @@ function momentsOf({ inputs }: Lesson): { readonly mean: Float32Array; readonly 
 
 function scale(lesson: Lesson, mean: Float32Array, deviation: Float32Array): Lesson {
   const { columns, values } = lesson.inputs;
-  const scaled = values.map((value, i) => {
-    const column = i % columns;
-    return (value - (mean[column] ?? 0)) / (deviation[column] ?? 1);
-  });
+  const scaled = new Float32Array(values.length);
+  for (let start = 0; start < values.length; start += columns) {
+    for (let column = 0; column < columns; column++)
+      scaled[start + column] = ((values[start + column] ?? 0) - (mean[column] ?? 0)) / (deviation[column] ?? 1);
+  }
   return { ...lesson, inputs: { ...lesson.inputs, values: scaled } };
 }

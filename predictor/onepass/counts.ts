@@ -2,6 +2,7 @@
  * What valgrind's tool `onepass` tells of one execution (onepass.c), and the misses that follow from it for any cache.
  * Pure.
  */
+import { Distances } from '../../protocols/schema/simulation.ts';
 import Type from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
 import { listOf, oneOf, type Value, whole } from '../../protocols/schema/fields.ts';
@@ -11,16 +12,8 @@ import type { CacheGeometry } from '../types.ts';
 
 /** Of the stacks: as deep as the tool can count. */
 export const MOST_DEPTH = 128;
-const MOST_BUCKETS = 256;
 /** More than these are not one function. */
 const MOST_PROCESSES = 10_000;
-
-const Distances = Type.Object({
-  hits: listOf(whole(), MOST_BUCKETS, {
-    description: 'Accesses by how many other lines were used since the last use of theirs; see `distanceOf`.',
-  }),
-  first: whole({ description: 'Accesses to lines that were never used before.' }),
-});
 
 const ProcessCounts = Type.Object({
   format: Type.Literal(1),
@@ -119,7 +112,7 @@ function missesWhere({ streamed, scattered }: Distanced, isGone: (distance: numb
 
 /** Below this each distance has a bucket of its own; from there on each doubling has `A_DOUBLING`. */
 const EXACT = 16;
-const A_DOUBLING = 8;
+export const A_DOUBLING = 8;
 
 /** The middle of a bucket, in lines. */
 export function distanceOf(bucket: number): number {
