@@ -78,7 +78,11 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     const atMost = `surely at most ${explained.at_most.toFixed(2)}x`;
     pairs.push(['slowdown', `${explained.expected_slowdown.toFixed(2)}x expected, ${atMost}`]);
   }
-  if (seconds !== null) pairs.push(['whole cache', `${formatSeconds(seconds)} expected`]);
+  if (seconds !== null)
+    pairs.push([
+      'whole cache',
+      `${formatSeconds(seconds)} ${explained.simulated ? 'simulated' : 'expected'}`,
+    ]);
   pairs.push(
     ['generosity', figure(explained.generosity)],
     ['mode', explained.mode],

@@ -22,7 +22,7 @@ export function describePortraits(portraits: readonly Portrait[], cache: CacheGe
   ];
 }
 
-function pairsOf(portrait: Portrait, { ways, wayBytes }: CacheGeometry): Pair[] {
+function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry): Pair[] {
   const { workingSetBytes, touchedBytes, neededWays, steps, instructions, processes } = portrait;
   const all = `${plural(ways, 'way')} of ${formatBytes(wayBytes)}`;
   const least = portrait.ways[0] ?? 1;
@@ -36,6 +36,7 @@ function pairsOf(portrait: Portrait, { ways, wayBytes }: CacheGeometry): Pair[] 
     ...(steps.length > 0 && steps.length <= MOST_STEPS
       ? [['steps', steps.map(stepInWords).join('; ')] as const]
       : []),
+    ['slowdowns', `simulated, ${l2Bytes ? `with a private L2 of ${formatBytes(l2Bytes)}` : 'without an L2'}`],
     ['memory used', formatBytes(touchedBytes)],
     ['instructions', `${(instructions / 1e6).toFixed(1)} million`],
     ...(processes === null ? [] : [['processes', inWords(processes)] as const]),

@@ -18,10 +18,15 @@ export function describeProfile(profile: Profile): readonly string[] {
   const head = `input size ${profile.input_size}, by ${profile.profiler}, of ${profile.ways} ways × ${formatBytes(profile.way_bytes)}:`;
   return [
     head,
+    ...((profile.calls ?? 0) > 1 ? [`(one warm call of ${profile.calls}, without start-up)`] : []),
     ...(profile.note === null ? [] : wrap(`(${inOwnWords(profile.note)})`)),
     ...formatTable(rowsOf(profile.points), [
       { title: 'WAYS', value: ([point, last]) => rangeOf(point.ways, last.ways), align: 'right' },
-      { title: 'TIME', value: ([point]) => formatSeconds(timeOf(point)), align: 'right' },
+      {
+        title: profile.profiler === 'cachegrind' ? 'SIMULATED TIME' : 'TIME',
+        value: ([point]) => formatSeconds(timeOf(point)),
+        align: 'right',
+      },
       { title: 'SPREAD', value: ([point]) => spreadOf(point), align: 'right' },
       { title: '', value: ([point]) => '█'.repeat(Math.round((timeOf(point) / slowest) * BAR_WIDTH)) },
     ]),

@@ -763,6 +763,8 @@ export type Explanation = {
     version: number | null;
   };
   full_cache_seconds: number | null;
+  /** True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time. */
+  simulated?: boolean | undefined;
   /** Expected, for 1 way and more, relative to all of them. Empty in mode INOP. */
   slowdown: Array<number>;
   /** So likely the slowdown is at most this. Empty where the method knows no uncertainty. */
@@ -1124,11 +1126,20 @@ export type Profile = {
   /** The libp2p peer id of a node. */
   node: string;
   measured_at: string;
+  /** The simulated caches in front of the last-level cache. */
+  hierarchy?: {
+    /** Private L2 cache per core; 0 if unknown. */
+    l2_bytes: number;
+    /** Whether the last-level cache duplicates the L2. */
+    inclusive: boolean;
+  } | undefined;
+  /** Handler calls in the process. The figures describe one warm call, or the only call if this is 1. */
+  calls?: number | undefined;
   pages: number | null;
   points: Array<{
     /** Ways of last-level cache. */
     ways: number;
-    /** Raw samples. */
+    /** Raw samples. With cachegrind they are simulated cycles at 1 GHz, not elapsed time. */
     seconds: Array<number>;
     bandwidth_bytes_per_second: number | null;
     mean_seconds: number | null;
@@ -1282,6 +1293,15 @@ export type Run = {
     ways: number;
     /** Bytes of one way. */
     way_bytes: number;
+    /** The simulated caches in front of the last-level cache. */
+    hierarchy?: {
+      /** Private L2 cache per core; 0 if unknown. */
+      l2_bytes: number;
+      /** Whether the last-level cache duplicates the L2. */
+      inclusive: boolean;
+    } | undefined;
+    /** Repeat the handler call and measure a warm one. */
+    warm_calls?: true | undefined;
     /** Times with all smaller numbers of ways, too, where one execution tells. */
     wants_curve?: true | undefined;
   } | null;
@@ -1369,6 +1389,15 @@ export type RunDetail = {
     ways: number;
     /** Bytes of one way. */
     way_bytes: number;
+    /** The simulated caches in front of the last-level cache. */
+    hierarchy?: {
+      /** Private L2 cache per core; 0 if unknown. */
+      l2_bytes: number;
+      /** Whether the last-level cache duplicates the L2. */
+      inclusive: boolean;
+    } | undefined;
+    /** Repeat the handler call and measure a warm one. */
+    warm_calls?: true | undefined;
     /** Times with all smaller numbers of ways, too, where one execution tells. */
     wants_curve?: true | undefined;
   } | null;

@@ -6,8 +6,9 @@
  * evidence     the measured curves of one task: benchmarks, and the times of its runs
  * band         between the quantiles 5 % and 95 % of the slowdown
  */
-import type { Hierarchy, Reuse } from '../protocols/schema/simulation.ts';
+
 import type { ModelScore, TrainingExtent } from '../protocols/schema/model.ts';
+import type { Hierarchy, Reuse } from '../protocols/schema/simulation.ts';
 import type { SlowdownTail } from './slowdown-tail.ts';
 
 /** What is known of a task at one input size: measured seconds by ways. */
@@ -37,6 +38,8 @@ export interface MeasuredCurve {
 /** Whether its times say anything about cache. */
 export const seesCache = ({ profiler = 'wallclock' }: { readonly profiler?: string }): boolean =>
   profiler !== 'wallclock';
+
+export const isSimulated = ({ profiler }: MeasuredCurve): boolean => profiler === 'cachegrind';
 
 export interface CacheGeometry {
   readonly ways: number;
@@ -78,6 +81,8 @@ export interface Prediction {
   readonly tail?: SlowdownTail | null;
   /** Expected seconds with the full cache; null when unknown. */
   readonly fullCacheSeconds: number | null;
+  /** Whether `fullCacheSeconds` comes from a simulated curve. */
+  readonly isSimulated?: boolean;
   /** Null or absent where the price of a miss plays no part. */
   readonly calibration?: Calibration | null;
 }

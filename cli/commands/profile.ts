@@ -7,6 +7,7 @@ import { parseGeometry } from '../../node/llc/geometry.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
 import { searchPathOf } from '../../node/os/search-path.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
+import { hierarchyOf } from '../../predictor/hierarchy/miss-odds.ts';
 import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/portrait.ts';
 import { profileSvg } from '../../predictor/onepass/profile-svg.ts';
 import { findOnePass, type OnePassTool } from '../../predictor/onepass/tool.ts';
@@ -120,7 +121,8 @@ async function cacheOf({ llcGeometry }: Flags): Promise<CacheGeometry> {
   const [first] = domains;
   if (first === undefined || source === 'assumed')
     note('this machine does not tell its cache: give --llc-geometry; 16 ways of 1 MiB are assumed');
-  return { ways: first?.ways ?? 16, wayBytes: first?.wayBytes ?? 2 ** 20 };
+  const hierarchy = first?.l2Bytes === undefined ? null : hierarchyOf(first);
+  return { ways: first?.ways ?? 16, wayBytes: first?.wayBytes ?? 2 ** 20, ...hierarchy };
 }
 
 async function toolOf(environment: Environment): Promise<OnePassTool> {

@@ -32,7 +32,8 @@ export const TRAITS: Readonly<Record<ProfilerName, Traits>> = {
 };
 
 /**
- * The cache that a profiler measures in place of `domain`'s. Cachegrind's number of sets is a power of two, so a way
+ * The cache that a profiler measures in place of `domain`'s while the cluster lacks the feature `cacheHierarchy`.
+ * Cachegrind's number of sets is a power of two, so a way
  * of another size becomes the power of two below it, and there are more of them: 16 ways of 1.25 MiB are measured as
  * 20 of 1 MiB. The size of the whole is kept to half a way.
  */

@@ -20,7 +20,9 @@ export async function readSplit(split: keyof typeof FILES): Promise<CountedExecu
 /** On the cache and with the cost formula of curves.csv. */
 export const onReferenceCache = (executions: readonly CountedExecution[]): CurveSet => ({
   geometry: DEFAULT_GEOMETRY,
-  curves: executions.map((each) => curveOf({ program: each, inputSize: each.inputSize }, each, DEFAULT_GEOMETRY)),
+  curves: executions.map((each) =>
+    curveOf({ program: each, inputSize: each.inputSize }, each, DEFAULT_GEOMETRY),
+  ),
 });
 
 /** Sets are sampled equally, so a repeated set has more weight. */

@@ -35,4 +35,5 @@ export function curveOf(
 const PAGE_BYTES = 4096;
 
 /** The kernel gives about as many when it runs by itself. */
-export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number => Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);
+export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number =>
+  Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);

@@ -28,7 +28,10 @@ export const bytesOf = ({ ways, wayBytes }: CacheGeometry): number => ways * way
 export function onServer(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
   const curves = executions.map((execution) => {
     const simulation = new Simulation(execution, geometry);
-    const all = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({ ways, seconds: simulation.withWays(ways).seconds }));
+    const all = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({
+      ways,
+      seconds: simulation.withWays(ways).seconds,
+    }));
     return {
       name: execution.name,
       inputSize: execution.inputSize,
@@ -45,7 +48,10 @@ export function onServer(executions: readonly CountedExecution[], geometry: Cach
  * Multiplies each program's reuse distances and footprints by a power of two, and its input sizes to match. As
  * measured, most working sets fit in one way of a large cache, which would leave nothing to predict.
  */
-export function scaledTo(executions: readonly CountedExecution[], geometry: CacheGeometry): CountedExecution[] {
+export function scaledTo(
+  executions: readonly CountedExecution[],
+  geometry: CacheGeometry,
+): CountedExecution[] {
   return [...Map.groupBy(executions, ({ name }) => name).values()].flatMap((own) => {
     const footprint = Math.max(...own.map(({ lines }) => lines)) * LINE_BYTES;
     const filled = Math.max(bytesOf(DEFAULT_GEOMETRY), footprint / SCALED_FOOTPRINT);

@@ -1,4 +1,5 @@
 /** `npm run predictor:accuracy`: predictions for unmeasured input sizes of unseen programs, by cache. */
+import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { DEFAULT_RISK } from '../choose-ways.ts';
@@ -28,8 +29,10 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 function* suites(executions: readonly CountedExecution[]): Generator<readonly [string, CurveSet]> {
   yield ['2 MiB reference', onReferenceCache(executions)];
   yield ['2 MiB, sharp cliffs', placedByAddress(executions, DEFAULT_GEOMETRY)];
-  for (const cache of SERVERS.slice(0, 2)) yield [`${bytesOf(cache) / 2 ** 20} MiB`, onServer(executions, cache)];
-  for (const cache of SERVERS) yield [`${bytesOf(cache) / 2 ** 20} MiB, scaled`, onServer(scaledTo(executions, cache), cache)];
+  for (const cache of SERVERS.slice(0, 2))
+    yield [`${bytesOf(cache) / 2 ** 20} MiB`, onServer(executions, cache)];
+  for (const cache of SERVERS)
+    yield [`${bytesOf(cache) / 2 ** 20} MiB, scaled`, onServer(scaledTo(executions, cache), cache)];
 }
 
 async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
@@ -42,10 +45,20 @@ async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
   };
   // All suites have the same folds, so each fold is trained once.
   const methods = learnedAt([DEFAULT_RISK], train);
-  const scenarios = (['assisted-1', 'assisted-2'] as const).map((mode) => ({ mode, points: 'one pass' as const }));
+  const scenarios = (['assisted-1', 'assisted-2'] as const).map((mode) => ({
+    mode,
+    points: 'one pass' as const,
+  }));
   say(`| Cache | One size: ${ACCURACY_COLUMNS} | Two sizes: ${ACCURACY_COLUMNS} |\n|---|${'--:|'.repeat(6)}`);
   for (const [title, test] of suites(executions)) {
-    const { rows } = await evaluate({ train: null, test, methods, scenarios, leaveOut: ['functions'], folds: 3 });
+    const { rows } = await evaluate({
+      train: null,
+      test,
+      methods,
+      scenarios,
+      leaveOut: ['functions'],
+      folds: 3,
+    });
     const own = rows.filter(({ method }) => method === methods[0]?.name);
     say(`| ${title} | ${own.map(accuracyCells).join(' | ')} |`);
   }
@@ -53,11 +66,16 @@ async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
 
 try {
   const { values } = parseArgs({
-    options: { 'held-out': { type: 'boolean', default: false }, weights: { type: 'string' }, help: { type: 'boolean' } },
+    options: {
+      'held-out': { type: 'boolean', default: false },
+      weights: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   });
   const shipped = values['held-out'] ? WEIGHTS_FILE : null;
   if (values.help) say(USAGE);
-  else await report(values['held-out'], values.weights === undefined ? shipped : pathToFileURL(values.weights));
+  else
+    await report(values['held-out'], values.weights === undefined ? shipped : pathToFileURL(values.weights));
 } catch (error) {
   process.stderr.write(`${error instanceof Error ? error.message : error}\n`);
   process.exitCode = 2;

@@ -12,7 +12,13 @@ import type { CacheGeometry } from '../types.ts';
 /** @throws when the sets of that cache weren't counted */
 export function placedByAddress(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
   const curves = executions.map((execution) =>
-    curveOf({ program: execution, inputSize: execution.inputSize }, execution, geometry, missesByAddress, geometry.ways),
+    curveOf(
+      { program: execution, inputSize: execution.inputSize },
+      execution,
+      geometry,
+      missesByAddress,
+      geometry.ways,
+    ),
   );
   return { geometry, curves };
 }

@@ -18,9 +18,13 @@ const START: CostModel = { instruction: 0.5, llcAccess: 10, overlapped: 10, isol
 
 /** Reads the metrics.csv format of PBBCache. @throws Error that names the missing column or the faulty program */
 export function parseHardware(text: string): HardwareCurve[] {
-  const [header = [], ...lines] = text.trim().split(/\r?\n/).map((line) => line.split(','));
+  const [header = [], ...lines] = text
+    .trim()
+    .split(/\r?\n/)
+    .map((line) => line.split(','));
   const missing = COLUMNS.find((column) => !header.includes(column));
-  if (missing !== undefined) throw new Error(`the column ${missing} is missing; required: ${COLUMNS.join(', ')}`);
+  if (missing !== undefined)
+    throw new Error(`the column ${missing} is missing; required: ${COLUMNS.join(', ')}`);
   const rows = lines.map((cells) => {
     const [name = '', ...numbers] = COLUMNS.map((column) => cells[header.indexOf(column)] ?? '');
     const [ways = 0, ipc = 0, accesses = 0, misses = 0] = numbers.map((cell) => Number(cell || Number.NaN));
@@ -28,7 +32,10 @@ export function parseHardware(text: string): HardwareCurve[] {
   });
   return [...Map.groupBy(rows, ({ name }) => name)].map(([name, own]) => {
     own.sort((a, b) => a.ways - b.ways);
-    if (own.length < 2 || !own.every((row, i) => row.ways === i + 1 && row.ipc > 0 && row.accesses >= 0 && row.misses >= 0))
+    if (
+      own.length < 2 ||
+      !own.every((row, i) => row.ways === i + 1 && row.ipc > 0 && row.accesses >= 0 && row.misses >= 0)
+    )
       throw new Error(`${name} needs one row of valid counters for each of 1, 2, … ways`);
     return {
       name,
@@ -40,12 +47,24 @@ export function parseHardware(text: string): HardwareCurve[] {
 }
 
 /** The counters do not identify streams, so the share of misses that the whole cache cannot remove stands in for them. */
-export function modelledCycles({ accesses, misses }: Omit<HardwareCurve, 'cycles'>, costs: CostModel): number[] {
+export function modelledCycles(
+  { accesses, misses }: Omit<HardwareCurve, 'cycles'>,
+  costs: CostModel,
+): number[] {
   const [most = 0] = misses;
   const streamed = most === 0 ? 0 : Math.min(1, (misses.at(-1) ?? 0) / most);
   const llcAccesses = (1 - streamed) * (accesses.at(-1) ?? 0);
   return misses.map((count) =>
-    cyclesOf({ instructions: 1, l1Misses: 0, llcAccesses, streamedMisses: streamed * count, scatteredMisses: (1 - streamed) * count }, costs),
+    cyclesOf(
+      {
+        instructions: 1,
+        l1Misses: 0,
+        llcAccesses,
+        streamedMisses: streamed * count,
+        scatteredMisses: (1 - streamed) * count,
+      },
+      costs,
+    ),
   );
 }
 
@@ -53,16 +72,22 @@ export function modelledCycles({ accesses, misses }: Omit<HardwareCurve, 'cycles
 function lossOf(curve: HardwareCurve, costs: CostModel): number {
   const modelled = modelledCycles(curve, costs);
   const [full, real] = [modelled.at(-1) ?? 1, curve.cycles.at(-1) ?? 1];
-  return curve.cycles.reduce((sum, cycles, i) => {
-    const allowed = 2 * Math.max(0, (modelled[i] ?? full) / full - 1);
-    const error = Math.log((FLOOR + Math.max(0, cycles / real - 1)) / (FLOOR + allowed));
-    return sum + error * (error > 0 ? COVERED : COVERED - 1);
-  }, Math.log(full / real) ** 2);
+  return curve.cycles.reduce(
+    (sum, cycles, i) => {
+      const allowed = 2 * Math.max(0, (modelled[i] ?? full) / full - 1);
+      const error = Math.log((FLOOR + Math.max(0, cycles / real - 1)) / (FLOOR + allowed));
+      return sum + error * (error > 0 ? COVERED : COVERED - 1);
+    },
+    Math.log(full / real) ** 2,
+  );
 }
 
 /** Coordinate descent on the logarithms of the constants. */
 export function fitCosts(curves: readonly HardwareCurve[]): CostModel {
-  const scored = (costs: CostModel) => ({ costs, loss: curves.reduce((sum, curve) => sum + lossOf(curve, costs), 0) });
+  const scored = (costs: CostModel) => ({
+    costs,
+    loss: curves.reduce((sum, curve) => sum + lossOf(curve, costs), 0),
+  });
   let best = scored(START);
   for (let step = 0.5; step > 0.02; ) {
     const before = best;

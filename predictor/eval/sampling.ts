@@ -48,7 +48,10 @@ export async function benchmark(
   budget: Budget,
 ): Promise<MeasuredCurve> {
   if (budget === 'one pass' && sampling.looksBeyond === true)
-    return { ...measured(truth, geometry, [...truth.points, ...(truth.beyond ?? [])]), ...(truth.stalls && { stalls: truth.stalls }) };
+    return {
+      ...measured(truth, geometry, [...truth.points, ...(truth.beyond ?? [])]),
+      ...(truth.stalls && { stalls: truth.stalls }),
+    };
   const isWhole = typeof budget === 'string';
   if (isWhole && sampling.exhaustive) return measured(truth, geometry, truth.points);
   const limit = Math.min(isWhole ? geometry.ways : budget, truth.points.length);

@@ -13,7 +13,13 @@ export interface CostModel {
   readonly window: number;
 }
 
-export const COSTS: CostModel = { instruction: 0.402, llcAccess: 8.04, overlapped: 12.8, isolated: 36.8, window: 1450 };
+export const COSTS: CostModel = {
+  instruction: 0.402,
+  llcAccess: 8.04,
+  overlapped: 12.8,
+  isolated: 36.8,
+  window: 1450,
+};
 
 /** Assumed, because the hardware curves count neither L1 misses nor prefetches. */
 const L1_MISS_CYCLES = 1;

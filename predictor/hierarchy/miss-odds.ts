@@ -26,7 +26,10 @@ export const binOf = (bytes: number): number =>
   Math.min(BIN_BYTES.length - 1, Math.log2(Math.max(1, bytes / NEAREST_BYTES)) * BINS_PER_DOUBLING);
 
 /** An LLC of unknown kind counts as inclusive, which never asks for too few ways. */
-export const hierarchyOf = ({ l2Bytes = 0, inclusive = true }: Partial<Hierarchy>): Hierarchy => ({ l2Bytes, inclusive });
+export const hierarchyOf = ({ l2Bytes = 0, inclusive = true }: Partial<Hierarchy>): Hierarchy => ({
+  l2Bytes,
+  inclusive,
+});
 
 /** The capacity that a core has in addition to its LLC ways. */
 export function privateBytes(geometry: Partial<Hierarchy>): number {

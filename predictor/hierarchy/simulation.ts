@@ -56,7 +56,8 @@ export class Simulation {
 
   /** With one fully associative cache of this size. */
   withBytes(bytes: number): CycleEstimate {
-    return this.#estimate(BIN_BYTES.map((distance) => Number(distance >= bytes)));
+    const firstMissing = Math.round(binOf(bytes));
+    return this.#estimate(BIN_BYTES.map((_, bin) => Number(bin >= firstMissing)));
   }
 
   /** See `MeasuredCurve.stalls`. When a bin misses, all further bins miss too, and overlap with it. */
@@ -82,7 +83,10 @@ export class Simulation {
       cyclesOf({ instructions, l1Misses, llcAccesses: this.#llcAccesses, streamedMisses, scatteredMisses }),
     );
     const llMisses = Math.round(streamedMisses + scatteredMisses);
-    return { seconds: cycles / CYCLES_PER_SECOND, counts: { cycles, iRefs: instructions, l1Misses, llMisses } };
+    return {
+      seconds: cycles / CYCLES_PER_SECOND,
+      counts: { cycles, iRefs: instructions, l1Misses, llMisses },
+    };
   }
 }
 
@@ -90,6 +94,9 @@ export class Simulation {
 export function projected(curve: MeasuredCurve, geometry: CacheGeometry): MeasuredCurve {
   if (curve.reuse === undefined) return curve;
   const simulation = new Simulation(curve.reuse, geometry);
-  const points = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({ ways, seconds: [simulation.withWays(ways).seconds] }));
+  const points = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({
+    ways,
+    seconds: [simulation.withWays(ways).seconds],
+  }));
   return { ...curve, wayBytes: geometry.wayBytes, points, stalls: simulation.stalls() };
 }

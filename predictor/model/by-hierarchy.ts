@@ -37,7 +37,9 @@ export function byHierarchy(
   const [near, far] = [edgesOf(first), second && edgesOf(second)];
   const growth =
     near && far && second
-      ? near.map((edge, i) => clamp((edge - (far[i] ?? edge)) / Math.log2(first.inputSize / second.inputSize), -1, 3))
+      ? near.map((edge, i) =>
+          clamp((edge - (far[i] ?? edge)) / Math.log2(first.inputSize / second.inputSize), -1, 3),
+        )
       : null;
   const columnsOf = (curve: KnownCurve | null, edges: readonly number[] | null) => {
     if (!curve?.stalls || edges === null) return () => new Array<number>(PER_CURVE).fill(0);
@@ -54,7 +56,8 @@ export function byHierarchy(
       growth && stretched(Math.max(0, growth[1] ?? 1) * steps),
       pages && curve.pages ? stretched(Math.log2(pages / curve.pages)) : null,
     ];
-    const perUnit = (edge: number, power: number): number => clamp((edge - power * Math.log2(inputSize)) / 8, -3, 3);
+    const perUnit = (edge: number, power: number): number =>
+      clamp((edge - power * Math.log2(inputSize)) / 8, -3, 3);
     const shared = [1, perUnit(edges[1] ?? 0, 2), ...edges.map((edge) => perUnit(edge, 1))];
     return (ways: number): number[] => {
       const capacity = Math.log2(ways * wayBytes + privateBytes(geometry));

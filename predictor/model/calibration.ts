@@ -5,7 +5,14 @@
  * Pure.
  */
 import { projected } from '../hierarchy/simulation.ts';
-import type { CacheGeometry, Calibration, MeasuredCurve, Prediction, Predictor } from '../types.ts';
+import {
+  type CacheGeometry,
+  type Calibration,
+  isSimulated,
+  type MeasuredCurve,
+  type Prediction,
+  type Predictor,
+} from '../types.ts';
 import { KnownCurve } from './known-curve.ts';
 import { widened } from './widen.ts';
 
@@ -74,7 +81,8 @@ export function predictOnMachine(
 
 /** Profiles of earlier releases price misses differently. Mixing both kinds would look like a change with input size. */
 function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): readonly MeasuredCurve[] {
-  const distance = (curve: MeasuredCurve): number => Math.abs(Math.log1p(curve.inputSize) - Math.log1p(inputSize));
+  const distance = (curve: MeasuredCurve): number =>
+    Math.abs(Math.log1p(curve.inputSize) - Math.log1p(inputSize));
   const [nearest] = known.filter(isSimulated).toSorted((a, b) => distance(a) - distance(b));
   return known.filter((curve) => !isSimulated(curve) || !curve.hierarchy === !nearest?.hierarchy);
 }
@@ -91,8 +99,6 @@ function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number):
 }
 
 const priced = (level: number, price: number): number => Math.max(LEAST_TIME, 1 + price * (level - 1));
-
-const isSimulated = ({ profiler }: MeasuredCurve): boolean => profiler === 'cachegrind';
 
 /** On a machine like the one that is asked about. */
 const isHeld = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry: CacheGeometry): boolean =>

@@ -4,9 +4,10 @@
  * which one to believe, from how many bytes there are for a unit of input, from a second curve, and from footprints.
  * Only ratios of times count: seconds of a simulated cache are none of any machine. Pure.
  */
-import { byHierarchy, HIERARCHY_COLUMNS } from './by-hierarchy.ts';
+
 import type { CacheGeometry } from '../types.ts';
 import { byDistances, OF_DISTANCES } from './by-distances.ts';
+import { byHierarchy, HIERARCHY_COLUMNS } from './by-hierarchy.ts';
 import { byFootprints, OF_FOOTPRINTS } from './footprints.ts';
 import { DECIDING, decidingPowers, type Growth, growthBetween, levelByLaw } from './growth.ts';
 import type { KnownCurve, Level } from './known-curve.ts';
@@ -36,7 +37,11 @@ export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + OF_FOOTPRINTS;
 const FEATURE_COUNT_4 = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
 /** Version 5 appended the sharpness of both curves and the columns of the hierarchy. */
 export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS;
-const OLDER_COUNTS: Readonly<Record<number, number>> = { 2: FEATURE_COUNT_2, 3: FEATURE_COUNT_3, 4: FEATURE_COUNT_4 };
+const OLDER_COUNTS: Readonly<Record<number, number>> = {
+  2: FEATURE_COUNT_2,
+  3: FEATURE_COUNT_3,
+  4: FEATURE_COUNT_4,
+};
 
 /** Gives the later columns zero weight, so that weights of versions 2 to 4 predict what they did and can be trained. */
 export function upgraded(weights: ModelWeights): ModelWeights {
@@ -155,7 +160,8 @@ function steepness(curve: KnownCurve): number {
 
 /** How abruptly the curve flattens, at most. Random page placement keeps this small; placement by address does not. */
 function sharpness({ ways, levels }: KnownCurve): number {
-  const slope = (i: number): number => 0.002 + ((levels[i - 1] ?? 0) - (levels[i] ?? 0)) / ((ways[i] ?? 1) - (ways[i - 1] ?? 0));
+  const slope = (i: number): number =>
+    0.002 + ((levels[i - 1] ?? 0) - (levels[i] ?? 0)) / ((ways[i] ?? 1) - (ways[i - 1] ?? 0));
   let most = 0;
   for (let i = 1; i < ways.length - 1; i++) most = Math.max(most, Math.log(slope(i) / slope(i + 1)));
   return clamp(most / 2, 0, 3);

@@ -1,6 +1,6 @@
 /** One measured curve, in ways of the cache that is asked about. Pure. */
 import { mean } from '../../protocols/schema/statistics.ts';
-import { type CacheGeometry, type MeasuredCurve, seesCache } from '../types.ts';
+import { type CacheGeometry, isSimulated, type MeasuredCurve, seesCache } from '../types.ts';
 
 /**
  * What is said of a number of ways, in log slowdown: on the straight line between measured points, and by the nearest
@@ -41,6 +41,7 @@ export class KnownCurve {
   readonly end: number;
   /** Whether its times depend on the ways at all. */
   readonly seesCache: boolean;
+  readonly isSimulated: boolean;
   readonly weight: number;
   /** Null: nobody counted. */
   readonly pages: number | null;
@@ -54,6 +55,7 @@ export class KnownCurve {
   ) {
     this.inputSize = Math.max(1, curve.inputSize);
     this.seesCache = seesCache(curve);
+    this.isSimulated = isSimulated(curve);
     this.weight = curve.weight ?? 1;
     this.pages = curve.pages ?? null;
     this.stalls = curve.stalls ?? null;

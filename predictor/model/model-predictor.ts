@@ -50,7 +50,12 @@ export class ModelPredictor {
     const believed = believe(probabilities, thresholds, measured);
     const mode = modeOf(known, inputSize, believed);
     if (mode === 'INOP') return NOTHING_KNOWN;
-    return { mode, ...believed, fullCacheSeconds: fullSeconds(witnesses, inputSize) };
+    return {
+      mode,
+      ...believed,
+      fullCacheSeconds: fullSeconds(witnesses, inputSize),
+      isSimulated: first.isSimulated,
+    };
   }
 }
 

@@ -5,11 +5,11 @@
  * size, each part by its own, are those of Ding and Zhong, PLDI 2003. Pure.
  */
 import { BIN_BYTES, BINS_PER_DOUBLING, binOf, weighted } from '../hierarchy/miss-odds.ts';
-import { drawCache } from './prior-caches.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { Family } from './examples.ts';
 import { PAGE_BYTES } from './footprints.ts';
+import { drawCache } from './prior-caches.ts';
 
 const KIB = 1024;
 const SMALLEST_WAY_BYTES = 128 * KIB;
@@ -111,7 +111,9 @@ function drawProgram(cache: number, random: () => number): Program {
   return {
     power,
     // Large inputs are sometimes counted in large units.
-    unitBytes: (random() < 0.7 ? 1 : fixedUnit / KIB) * (power === 1 ? between(isInterpreted ? 50 : 3, 2000, random) : between(1, 40, random)),
+    unitBytes:
+      (random() < 0.7 ? 1 : fixedUnit / KIB) *
+      (power === 1 ? between(isInterpreted ? 50 : 3, 2000, random) : between(1, 40, random)),
     parts,
     start: {
       // The profile of a handler excludes start-up.

@@ -4,11 +4,12 @@
  * `--from-scratch` replaces initial.weights as well.
  * The same data give the same file, to the byte, on the same back end and kind of processor.
  */
-import { readSplit, trainingSets } from '../dataset/corpus.ts';
+
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { readSplit, trainingSets } from '../dataset/corpus.ts';
 import { PRIOR_FILE, readWeights, toFamilies, WEIGHTS_FILE } from './shipped.ts';
 import { openBackend } from './tensor-backend.ts';
 import { ADAPTATION, trainModel, trainPrior } from './trainer.ts';
@@ -19,13 +20,20 @@ const INITIAL_FILE = new URL('initial.weights', PRIOR_FILE);
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
-const { values } = parseArgs({ options: { prior: { type: 'boolean' }, 'from-scratch': { type: 'boolean' } } });
+const { values } = parseArgs({
+  options: { prior: { type: 'boolean' }, 'from-scratch': { type: 'boolean' } },
+});
 const backend = await openBackend();
-const onLesson = (number: number, all: number): void => say(`synthetic functions: lesson ${number} of ${all}`);
-if (values['from-scratch']) await writeFile(INITIAL_FILE, encodeWeights(await trainPrior(SEED, { backend, onLesson })));
+const onLesson = (number: number, all: number): void =>
+  say(`synthetic functions: lesson ${number} of ${all}`);
+if (values['from-scratch'])
+  await writeFile(INITIAL_FILE, encodeWeights(await trainPrior(SEED, { backend, onLesson })));
 if (values.prior || values['from-scratch']) {
   const initial = await readWeights(INITIAL_FILE);
-  await writeFile(PRIOR_FILE, encodeWeights(await trainPrior(SEED + 1, { backend, initial, onLesson }, ADAPTATION)));
+  await writeFile(
+    PRIOR_FILE,
+    encodeWeights(await trainPrior(SEED + 1, { backend, initial, onLesson }, ADAPTATION)),
+  );
 }
 const executions = await readSplit('training');
 const families = trainingSets(executions).flatMap(toFamilies);

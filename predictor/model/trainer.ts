@@ -178,7 +178,11 @@ const countPoints = ({ curves }: Family): number =>
 
 /** Curves that can be compared: of one instrument and one size of ways. */
 function familiesOf({ taskId, curves }: TrainingTask): Family[] {
-  const groups = Map.groupBy(curves.filter(seesCache), ({ profiler, wayBytes, hierarchy }) => `${profiler} ${wayBytes} ${hierarchy?.l2Bytes} ${hierarchy?.inclusive}`);
+  const groups = Map.groupBy(
+    curves.filter(seesCache),
+    ({ profiler, wayBytes, hierarchy }) =>
+      `${profiler} ${wayBytes} ${hierarchy?.l2Bytes} ${hierarchy?.inclusive}`,
+  );
   return [...groups.values()].flatMap((own) => {
     const wayBytes = own[0]?.wayBytes ?? 1;
     const ways = Math.max(...own.flatMap(({ points }) => points.map((point) => point.ways)));
@@ -210,7 +214,8 @@ function scale(lesson: Lesson, mean: Float32Array, deviation: Float32Array): Les
   const scaled = new Float32Array(values.length);
   for (let start = 0; start < values.length; start += columns) {
     for (let column = 0; column < columns; column++)
-      scaled[start + column] = ((values[start + column] ?? 0) - (mean[column] ?? 0)) / (deviation[column] ?? 1);
+      scaled[start + column] =
+        ((values[start + column] ?? 0) - (mean[column] ?? 0)) / (deviation[column] ?? 1);
   }
   return { ...lesson, inputs: { ...lesson.inputs, values: scaled } };
 }

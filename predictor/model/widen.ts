@@ -8,7 +8,11 @@ import type { Prediction, Quantile } from '../types.ts';
  * @param spread standard deviation of the logarithm of the price
  * @param error standard deviation of the slowdown that misses do not explain
  */
-export function widened(believed: Pick<Prediction, 'slowdown' | 'quantiles'>, spread: number, error: number): Quantile[] {
+export function widened(
+  believed: Pick<Prediction, 'slowdown' | 'quantiles'>,
+  spread: number,
+  error: number,
+): Quantile[] {
   const medians = quantileCurve(believed, 0.5);
   return believed.quantiles.map(({ level, slowdown }) => {
     const byPrice = spread * normalQuantile(level);

@@ -2,11 +2,12 @@
  * What valgrind's tool `onepass` tells of one execution (onepass.c), and the misses that follow from it for any cache.
  * Pure.
  */
-import { Distances } from '../../protocols/schema/simulation.ts';
+
 import Type from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
 import { listOf, oneOf, type Value, whole } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { Distances } from '../../protocols/schema/simulation.ts';
 import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 
@@ -35,8 +36,12 @@ const ProcessCounts = Type.Object({
   ),
   streamed: Distances,
   scattered: Distances,
-  marker: Type.Optional(oneOf(['begin', 'end'], { description: 'A handler call began or ended after these counts.' })),
-  undecoded: Type.Optional(Type.Literal(true, { description: 'The process failed after an illegal instruction.' })),
+  marker: Type.Optional(
+    oneOf(['begin', 'end'], { description: 'A handler call began or ended after these counts.' }),
+  ),
+  undecoded: Type.Optional(
+    Type.Literal(true, { description: 'The process failed after an illegal instruction.' }),
+  ),
 });
 /** Of one process, or of a program that it was until it became another. */
 export type ProcessCounts = Value<typeof ProcessCounts>;

@@ -1,8 +1,10 @@
 /** What one execution of a program says of its need for cache, for people. Pure. */
+
 import type { ProcessCensus } from '../../protocols/schema/run.ts';
-import { censusOf, estimate, LINE_BYTES } from '../cachegrind.ts';
+import { censusOf, LINE_BYTES } from '../cachegrind.ts';
+import { Simulation, totalReuse } from '../hierarchy/simulation.ts';
 import type { CacheGeometry } from '../types.ts';
-import { distanceOf, expectedMisses, missesOfSize, type ProcessCounts } from './counts.ts';
+import { distanceOf, missesOfSize, type ProcessCounts } from './counts.ts';
 
 /** Of the time with all cache that there could be: what a run may take by default. */
 const ALLOWED = 1.05;
@@ -54,24 +56,20 @@ const summaryOf = (counts: ProcessCounts) => ({
   llMisses: missesOfSize(counts, Number.POSITIVE_INFINITY),
 });
 
-const cycles = (all: readonly ProcessCounts[], missesOf: (counts: ProcessCounts) => number): number =>
-  estimate(all.map((counts) => ({ ...summaryOf(counts), llMisses: missesOf(counts) }))).counts.cycles;
-
 export function portraitOf(
   inputSize: number | null,
   all: readonly ProcessCounts[],
   cache: CacheGeometry,
 ): Portrait {
-  const best = cycles(all, (counts) => missesOfSize(counts, Number.POSITIVE_INFINITY));
+  const simulation = new Simulation(totalReuse(all), cache);
+  const best = simulation.withBytes(Number.POSITIVE_INFINITY).seconds;
   const touchedBytes = all.reduce((sum, { lines }) => sum + lines * LINE_BYTES, 0);
   const largest = Math.max(2 * touchedBytes, cache.ways * cache.wayBytes);
   const curve = sizesUpTo(largest).map((bytes) => ({
     bytes,
-    slowdown: cycles(all, (counts) => missesOfSize(counts, bytes)) / best,
+    slowdown: simulation.withBytes(bytes).seconds / best,
   }));
-  const withWays = Array.from({ length: cache.ways }, (_, i) =>
-    cycles(all, (counts) => expectedMisses(counts, { ...cache, ways: i + 1 })),
-  );
+  const withWays = Array.from({ length: cache.ways }, (_, i) => simulation.withWays(i + 1).seconds);
   const fastest = withWays.at(-1) ?? best;
   const ways = withWays.map((each) => each / fastest);
   return {

@@ -1,5 +1,7 @@
 /** Calls the handler of index.mjs eight times between the markers of onepass.c: call.mjs EVENT */
+
 import { fsyncSync } from 'node:fs';
+import process from 'node:process';
 
 const { handler } = await import(`${process.cwd()}/index.mjs`);
 

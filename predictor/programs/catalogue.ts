@@ -2,6 +2,7 @@
  * Programs that were not written for the predictor: Debian's, and the examples. The split was fixed before any of
  * them was measured: in each alphabetical list, every third program is for training. Never tune on the others.
  */
+import process from 'node:process';
 
 export interface OrdinaryProgram {
   readonly name: string;
@@ -25,28 +26,127 @@ const pip = (requirement: string): string =>
 const python = (field: string): string[] => ['python3', '-S', 'call.py', `{"${field}": {size}}`];
 
 export const PROGRAMS: readonly OrdinaryProgram[] = [
-  { name: 'as', split: 'training', sizes: upTo(64_000), input: awk('{print "s" $1 ": call s" $2}'), argv: ['as', '-o', 'out', 'input'] },
+  {
+    name: 'as',
+    split: 'training',
+    sizes: upTo(64_000),
+    input: awk('{print "s" $1 ": call s" $2}'),
+    argv: ['as', '-o', 'out', 'input'],
+  },
   { name: 'bzip2', split: 'held-out', sizes: upTo(48_000), argv: ['bzip2', '-c', 'rows'] },
-  { name: 'diff', split: 'held-out', sizes: upTo(192_000), input: awk('$2 % 50'), argv: ['diff', 'rows', 'input'] },
-  { name: 'grep', split: 'training', sizes: upTo(48_000), input: awk('{print $4 $3}'), argv: ['grep', '-cvFf', 'input', 'rows'] },
+  {
+    name: 'diff',
+    split: 'held-out',
+    sizes: upTo(192_000),
+    input: awk('$2 % 50'),
+    argv: ['diff', 'rows', 'input'],
+  },
+  {
+    name: 'grep',
+    split: 'training',
+    sizes: upTo(48_000),
+    input: awk('{print $4 $3}'),
+    argv: ['grep', '-cvFf', 'input', 'rows'],
+  },
   { name: 'gzip', split: 'held-out', sizes: upTo(64_000), argv: ['gzip', '-c', 'rows'] },
-  { name: 'jq', split: 'held-out', sizes: upTo(24_000), input: awk('{printf "{\\"id\\":%d,\\"tag\\":\\"%s\\"}", $1, $3}'), argv: ['jq', '-s', 'group_by(.tag) | length', 'input'] },
-  { name: 'lua', split: 'training', sizes: upTo(96_000), argv: ['lua', '-e', 't = {} for l in io.lines("rows") do t[l:match("%a+ %a+")] = {l} end'] },
-  { name: 'make', split: 'held-out', sizes: upTo(32_000), input: awk('{print "all: t" $1; print "t" $1 ":"}'), argv: ['make', '-rf', 'input'] },
-  { name: 'mawk', split: 'held-out', sizes: upTo(160_000), argv: ['mawk', '{n[$3 $4]++} END {for (k in n) s += n[k]; print s}', 'rows'] },
-  { name: 'perl', split: 'training', sizes: upTo(64_000), argv: ['perl', '-ane', 'push @{$h{$F[2]}}, $_; END {print for sort keys %h}', 'rows'] },
+  {
+    name: 'jq',
+    split: 'held-out',
+    sizes: upTo(24_000),
+    input: awk('{printf "{\\"id\\":%d,\\"tag\\":\\"%s\\"}", $1, $3}'),
+    argv: ['jq', '-s', 'group_by(.tag) | length', 'input'],
+  },
+  {
+    name: 'lua',
+    split: 'training',
+    sizes: upTo(96_000),
+    argv: ['lua', '-e', 't = {} for l in io.lines("rows") do t[l:match("%a+ %a+")] = {l} end'],
+  },
+  {
+    name: 'make',
+    split: 'held-out',
+    sizes: upTo(32_000),
+    input: awk('{print "all: t" $1; print "t" $1 ":"}'),
+    argv: ['make', '-rf', 'input'],
+  },
+  {
+    name: 'mawk',
+    split: 'held-out',
+    sizes: upTo(160_000),
+    argv: ['mawk', '{n[$3 $4]++} END {for (k in n) s += n[k]; print s}', 'rows'],
+  },
+  {
+    name: 'perl',
+    split: 'training',
+    sizes: upTo(64_000),
+    argv: ['perl', '-ane', 'push @{$h{$F[2]}}, $_; END {print for sort keys %h}', 'rows'],
+  },
   { name: 'sed', split: 'held-out', sizes: upTo(64_000), argv: ['sed', 's/ab/x/g', 'rows'] },
   { name: 'shuf', split: 'held-out', sizes: upTo(512_000), argv: ['shuf', '--random-source=rows', 'rows'] },
   { name: 'sort', split: 'training', sizes: upTo(192_000), argv: ['sort', '--parallel=1', '-k3', 'rows'] },
-  { name: 'sqlite3', split: 'held-out', sizes: upTo(48_000), argv: ['sqlite3', '-separator', ' ', ':memory:', 'create table t(a, b, c, d, e); create index i on t(c)', '.import rows t', 'select max(d) from t group by c'] },
-  { name: 'tsort', split: 'held-out', sizes: upTo(96_000), input: awk('{print $2, $1}'), argv: ['tsort', 'input'] },
+  {
+    name: 'sqlite3',
+    split: 'held-out',
+    sizes: upTo(48_000),
+    argv: [
+      'sqlite3',
+      '-separator',
+      ' ',
+      ':memory:',
+      'create table t(a, b, c, d, e); create index i on t(c)',
+      '.import rows t',
+      'select max(d) from t group by c',
+    ],
+  },
+  {
+    name: 'tsort',
+    split: 'held-out',
+    sizes: upTo(96_000),
+    input: awk('{print $2, $1}'),
+    argv: ['tsort', 'input'],
+  },
   { name: 'xz', split: 'training', sizes: upTo(24_000), argv: ['xz', '-T1', '-c', 'rows'] },
-  { name: 'zstd', split: 'held-out', sizes: upTo(96_000), argv: ['zstd', '--single-thread', '--no-asyncio', '-9', '-c', 'rows'] },
+  {
+    name: 'zstd',
+    split: 'held-out',
+    sizes: upTo(96_000),
+    argv: ['zstd', '--single-thread', '--no-asyncio', '-9', '-c', 'rows'],
+  },
 
   { name: 'hello', split: 'training', sizes: [1, 1000], install: 'true', argv: python('name') },
-  { name: 'matmul', split: 'held-out', sizes: upTo(560, 5), install: pip('numpy==2.2.6'), argv: python('size') },
-  { name: 'pagerank', split: 'held-out', sizes: upTo(16_000), install: pip('igraph==0.11.8'), argv: python('size') },
-  { name: 'render', split: 'training', sizes: [250, 1000, 4000, 12_000], install: 'npm install --silent --ignore-scripts', argv: [process.execPath, '--single-threaded', 'call.mjs', '{"rows": {size}}'] },
-  { name: 'thumbnail', split: 'held-out', sizes: upTo(1000, 6), install: `${pip('pillow==11.2.1')} && cp sample.png image`, argv: python('width') },
-  { name: 'wordcount', split: 'held-out', sizes: upTo(96_000), install: 'go build -o wordcount', argv: ['./wordcount', '1000000000', 'rows'] },
+  {
+    name: 'matmul',
+    split: 'held-out',
+    sizes: upTo(560, 5),
+    install: pip('numpy==2.2.6'),
+    argv: python('size'),
+  },
+  {
+    name: 'pagerank',
+    split: 'held-out',
+    sizes: upTo(16_000),
+    install: pip('igraph==0.11.8'),
+    argv: python('size'),
+  },
+  {
+    name: 'render',
+    split: 'training',
+    sizes: [250, 1000, 4000, 12_000],
+    install: 'npm install --silent --ignore-scripts',
+    argv: [process.execPath, '--single-threaded', 'call.mjs', '{"rows": {size}}'],
+  },
+  {
+    name: 'thumbnail',
+    split: 'held-out',
+    sizes: upTo(1000, 6),
+    install: `${pip('pillow==11.2.1')} && cp sample.png image`,
+    argv: python('width'),
+  },
+  {
+    name: 'wordcount',
+    split: 'held-out',
+    sizes: upTo(96_000),
+    install: 'go build -o wordcount',
+    argv: ['./wordcount', '1000000000', 'rows'],
+  },
 ];

@@ -1,7 +1,9 @@
 /** `npm run dataset:programs [NAME...]`: measures the programs of catalogue.ts and replaces their rows in the data set. */
+
 import { execFileSync } from 'node:child_process';
 import { cp, mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import process from 'node:process';
 import { type CountedExecution, parseCounts } from '../dataset/counts-file.ts';
 import { ENVIRONMENT } from '../dataset/measure.ts';
 import { DEFAULT_GEOMETRY } from '../dataset/sidecar.ts';
@@ -33,7 +35,11 @@ function rowsOf(count: number): string {
   return Array.from({ length: count }, (_, id) => row(id)).join('');
 }
 
-async function* measure(program: OrdinaryProgram, tool: OnePassTool, cwd: string): AsyncGenerator<CountedExecution> {
+async function* measure(
+  program: OrdinaryProgram,
+  tool: OnePassTool,
+  cwd: string,
+): AsyncGenerator<CountedExecution> {
   const { name, install, input, sizes, argv } = program;
   const shell = (command: string) => execFileSync('sh', ['-c', command], { cwd, stdio: 'inherit' });
   await mkdir(cwd);
@@ -46,7 +52,11 @@ async function* measure(program: OrdinaryProgram, tool: OnePassTool, cwd: string
     await writeFile(join(cwd, 'rows'), rowsOf(inputSize));
     if (input !== undefined) shell(`${input} > input`);
     const words = argv.map((word) => word.replace('{size}', String(inputSize)));
-    const { processes, ending, said } = await executeOnce(tool, words, { stacks: [DEFAULT_GEOMETRY], environment, cwd });
+    const { processes, ending, said } = await executeOnce(tool, words, {
+      stacks: [DEFAULT_GEOMETRY],
+      environment,
+      cwd,
+    });
     const subject = `${name} at input size ${inputSize}`;
     if (!processes.ok) throw new Error(`${subject}: ${processes.error}`);
     if (ending !== (name === 'diff' ? 1 : 0)) throw new Error(`${subject} ended with ${ending}: ${said}`);

@@ -15,6 +15,7 @@ export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 export const FEATURES = {
   tenantNames: { level: 2, title: 'per-tenant names' },
   arrays: { level: 2, title: 'arrays' },
+  cacheHierarchy: { level: 3, title: 'profiles with reuse distances, an L2 or warm handler calls' },
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
   runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
   instances: { level: 3, title: 'resident instances and direct invocations' },

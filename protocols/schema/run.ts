@@ -38,6 +38,7 @@ import { BlobRef, MAX_RUN_FILES, OutputPaths, RunFile, RunInput } from './files.
 import { BuildStep, HandlerException } from './function.ts';
 import { RunOptions } from './run-options.ts';
 import { SealedSecrets } from './secret.ts';
+import { HandlerCalls, Reuse } from './simulation.ts';
 import { Measure } from './task.ts';
 import { TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
@@ -119,7 +120,7 @@ export const Measurement = Type.Object(
     counts: nullable(
       Type.Object(
         {
-          cycles: whole({ description: 'Instructions + 10 x L1 misses + 100 x LLC misses.' }),
+          cycles: whole({ description: 'Simulated from the counts of instructions and misses.' }),
           iRefs: whole(),
           l1Misses: whole(),
           llMisses: whole(),
@@ -128,6 +129,8 @@ export const Measurement = Type.Object(
       ),
     ),
     processes: nullable(ProcessCensus),
+    reuse: Type.Optional(Reuse),
+    calls: Type.Optional(HandlerCalls),
     curve: Type.Optional(
       listOf(Type.Object({ ways: Ways, seconds: amount(), llMisses: whole() }), MAX_WAYS, {
         description: 'The same for each number of ways, where it was asked for and one execution told.',

@@ -23,11 +23,14 @@ export type Distances = Value<typeof Distances>;
 
 export const Reuse = Type.Object(
   { instructions: whole(), streamed: Distances, scattered: Distances },
-  { description: 'Reuse distances of the sequential and other L1 misses. They give the curve for any cache.' },
+  {
+    description: 'Reuse distances of the sequential and other L1 misses. They give the curve for any cache.',
+  },
 );
 export type Reuse = Value<typeof Reuse>;
 
 export const HandlerCalls = whole({
   minimum: 1,
-  description: 'Handler calls in the process. The figures describe one warm call, or the only call if this is 1.',
+  description:
+    'Handler calls in the process. The figures describe one warm call, or the only call if this is 1.',
 });

@@ -25,6 +25,7 @@ import {
 } from './fields.ts';
 import { Deployment, FunctionSettings } from './function.ts';
 import { SealedSecrets } from './secret.ts';
+import { HandlerCalls, Hierarchy, Reuse } from './simulation.ts';
 import { TenantName } from './tenant.ts';
 import { PLAIN_PATH } from './text.ts';
 
@@ -114,6 +115,10 @@ export const Measure = Type.Object(
     profiler: ProfilerName,
     ways: Ways,
     wayBytes: WayBytes,
+    hierarchy: Type.Optional(Hierarchy),
+    warmCalls: Type.Optional(
+      Type.Literal(true, { description: 'Repeat the handler call and measure a warm one.' }),
+    ),
     wantsCurve: Type.Optional(
       Type.Literal(true, {
         description: 'Times with all smaller numbers of ways, too, where one execution tells.',
@@ -128,7 +133,9 @@ const MAX_SAMPLES = 1024;
 
 const ProfilePoint = Type.Object({
   ways: Ways,
-  seconds: listOf(amount(), MAX_SAMPLES, { description: 'Raw samples.' }),
+  seconds: listOf(amount(), MAX_SAMPLES, {
+    description: 'Raw samples. With cachegrind they are simulated cycles at 1 GHz, not elapsed time.',
+  }),
   bandwidthBytesPerSecond: Type.Optional(
     amount({ description: 'To and from memory, the median of the samples; absent where it is not known.' }),
   ),
@@ -162,6 +169,9 @@ export const Profile = Type.Object(
         description: 'Of memory, that the program got when it ran by itself; absent where it is not known.',
       }),
     ),
+    hierarchy: Type.Optional(Hierarchy),
+    reuse: Type.Optional(Reuse),
+    calls: Type.Optional(HandlerCalls),
     measuredAtMs: moment(),
   },
   { description: 'Measured times of a task at one input size over ways.' },

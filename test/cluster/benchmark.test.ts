@@ -66,11 +66,11 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual([profile.input_size, half.input_size, half.note], [700, 350, null]);
     // By address 350 KiB fit into three ways of 128 KiB, 700 KiB into six; where pages lie by chance it takes more. The
     // program was started with the half.
-    assert.deepEqual([fewestWays(half), fewestWays(profile)], [8, 12]);
+    assert.deepEqual([fewestWays(half), fewestWays(profile)], [5, 9]);
     const times = new Map<number, number>(
       profile.points.map((point: { ways: number; mean_seconds: number }) => [point.ways, point.mean_seconds]),
     );
-    assert.ok((times.get(1) ?? 0) > 2 * (times.get(WAYS) ?? 1));
+    assert.ok((times.get(1) ?? 0) > 1.2 * (times.get(WAYS) ?? 1));
     assert.equal(times.size, WAYS);
     const { runs } = (await node.get(`/runs?task_id=${task}`)).json;
     const sizes = runs.map((run: { input_size: number }) => run.input_size);

@@ -31,6 +31,8 @@ export const PROGRAMS = {
     state ^= state << 13; state ^= state >> 7; state ^= state << 17;
     sum += data[(state % lines) * 64]++;
   }`),
+  /** Works by itself, but executes an undefined instruction under valgrind. */
+  illegal: body(`  if (getenv("VALGRIND_LIB")) __asm__(".long 0x00000b0f");`),
   /** Touches no memory to speak of. */
   arithmetic: body(`  for (long i = 0; i < size; i++) sum = sum * 31 + i;`),
 } as const;

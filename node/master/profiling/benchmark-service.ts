@@ -8,10 +8,13 @@
 
 import { nextWays } from '../../../predictor/adaptive-ways.ts';
 import { guidedWays } from '../../../predictor/guided-ways.ts';
-import type { Predictor } from '../../../predictor/types.ts';
+import { hierarchyOf } from '../../../predictor/hierarchy/miss-odds.ts';
+import { type Predictor, seesCache } from '../../../predictor/types.ts';
 import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { ProcessCensus, Run } from '../../../protocols/schema/run.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { Hierarchy } from '../../../protocols/schema/simulation.ts';
 import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
@@ -26,12 +29,15 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
 import { type RunService, taskOf, unknownTask } from '../runs/run-service.ts';
+import { describeCensus, describeColdCalls } from './profile-notes.ts';
 import { chooseInstrument, type InstrumentChoice, SIMULATED_UNASKED_S } from './profiler-choice.ts';
 import { type Failure, judge, pointOf, type Reading } from './readings.ts';
 
 /** A simulated run is given up after so many times its expected time, but not before the least: what hangs must end. */
 const OVERTIME = 3;
 const LEAST_SIMULATED_MS = 60_000;
+/** A runtime calls the handler at least twice, and starts further calls for at most this long. */
+const REPEAT_MS = 15_000;
 
 export interface BenchmarkServiceOptions {
   /** Time limit of a run that asks for none. */
@@ -60,6 +66,9 @@ interface Course extends InstrumentChoice {
   readonly alone: number;
   /** That it got then; null: not known. */
   readonly pages: number | null;
+  /** Null below the feature level of `cacheHierarchy`. */
+  readonly hierarchy: Hierarchy | null;
+  readonly warmCalls: boolean;
 }
 
 const HUNG_UP = { code: 'UNAVAILABLE', message: 'the client went away' } as const;
@@ -77,7 +86,7 @@ interface Curve {
   /** With more ways than the cache has; null: no single execution told the whole curve. */
   readonly beyond: readonly ProfilePoint[] | null;
   /** Of the last execution. */
-  readonly census: ProcessCensus | null;
+  readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls'>;
 }
 
 export class BenchmarkService {
@@ -100,8 +109,16 @@ export class BenchmarkService {
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
       (board.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
+    const hasHierarchy = supports(tables.featureLevel, 'cacheHierarchy');
+    const warmCalls = hasHierarchy && task.deployment?.handler != null;
     for (;;) {
-      const choice = chooseInstrument(request.profiler, request.command, this.#domains(request), profilersOf);
+      const choice = chooseInstrument(
+        request.profiler,
+        request.command,
+        this.#domains(request),
+        profilersOf,
+        warmCalls,
+      );
       if (!choice.ok) return choice;
       const note = choice.value.note ?? ([...failed.values()].join('; ') || null);
       const outcome = await this.#measureBy({
@@ -111,11 +128,17 @@ export class BenchmarkService {
         signal,
         alone: 0,
         pages: null,
+        hierarchy: hasHierarchy ? this.#hierarchyOf(choice.value.domain) : null,
+        warmCalls,
       });
       if (outcome.ok) return outcome.value;
       if (outcome.error.kind === 'request' || request.profiler !== 'auto') return refuse(outcome.error);
       failed.set(choice.value.profiler, outcome.error.message);
     }
+  }
+
+  #hierarchyOf({ node, domain }: DomainOffer): Hierarchy {
+    return hierarchyOf(this.#deps.board.get(node)?.notice.domains.find(({ id }) => id === domain) ?? {});
   }
 
   /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
@@ -146,7 +169,9 @@ export class BenchmarkService {
     const kept = await this.#keep(course, curve.value, note);
     // What the client asked for is there, whatever becomes of the rest.
     if (kept.ok && smaller?.ok && half?.ok) await this.#keepHalf(smaller.value, half.value);
-    if (kept.ok && TRAITS[course.profiler].simulates) await this.#calibrate(course);
+    // Calibration must time the same part of the program that was simulated.
+    const warmCalls = curve.value.last.calls !== undefined;
+    if (kept.ok && TRAITS[course.profiler].simulates) await this.#calibrate({ ...course, warmCalls });
     return succeed(kept);
   }
 
@@ -170,14 +195,16 @@ export class BenchmarkService {
         (each) => each.node === domain.node && each.domain === domain.domain && each.freeWays === each.ways,
       );
     if (!isHeld || !isFree || request.executions === 1 || this.#isMeasured(course)) return;
-    const { ways: all, wayBytes } = geometryOf(course);
+    const { ways: all } = geometryOf(course);
+    let last: Curve['last'] = { processes: null };
     const points: ProfilePoint[] = [];
     for (const ways of [1, all]) {
-      const reading = await this.#measure(course, { profiler: 'resctrl', ways, wayBytes });
+      const reading = await this.#measure(course, measureOf(course, ways));
       if (!reading.ok) return;
       points.push(pointOf(ways, [reading.value]));
+      last = reading.value;
     }
-    await this.#keep(course, { points, beyond: null, census: null });
+    await this.#keep(course, { points, beyond: null, last });
   }
 
   /** The same at half the input size, by one execution; null: that is not to be measured. */
@@ -204,21 +231,19 @@ export class BenchmarkService {
   }
 
   async #curve(course: Course): Promise<Outcome<Curve, Failure>> {
-    const { wayBytes } = geometryOf(course);
     const samples = new Map<number, Reading[]>();
-    let census: ProcessCensus | null = null;
+    let last: Curve['last'] = { processes: null };
     const points = (): ProfilePoint[] =>
       [...samples].map(([ways, readings]) => pointOf(ways, readings)).sort((a, b) => a.ways - b.ways);
     for (;;) {
       const next = this.#next(course, points());
-      if (next === null) return succeed({ points: points(), beyond: null, census });
-      const measure = { profiler: course.profiler, ways: next, wayBytes, ...this.#wantsCurve(next, course) };
-      const reading = await this.#measure(course, measure);
+      if (next === null) return succeed({ points: points(), beyond: null, last });
+      const reading = await this.#measure(course, measureOf(course, next));
       if (!reading.ok) return reading;
-      const { curve: whole, processes } = reading.value;
-      if (whole !== null) return succeed({ ...splitAt(geometryOf(course).ways, whole), census: processes });
+      last = reading.value;
+      const { curve: whole } = reading.value;
+      if (whole !== null) return succeed({ ...splitAt(geometryOf(course).ways, whole), last });
       samples.set(next, [...(samples.get(next) ?? []), reading.value]);
-      census = reading.value.processes;
     }
   }
 
@@ -251,11 +276,12 @@ export class BenchmarkService {
       .some((each) => each.node === domain.node && each.takesRuns === false);
     if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
       return fail({ kind: 'request', ...GONE });
+    const limitMs = this.#timeLimitMs(course, measure);
     const admitted = await this.#deps.runs.measure(request, {
       ways: simulates ? 1 : (measure?.ways ?? domain.ways),
       measure,
       pinnedTo: { node: domain.node, domain: domain.domain },
-      timeLimitMs: this.#timeLimitMs(course, measure),
+      timeLimitMs: measure?.warmCalls ? limitMs + Math.max(limitMs, REPEAT_MS) : limitMs,
     });
     if (!admitted.ok) return fail({ kind: 'request', ...admitted.error });
     const { id } = admitted.value.spec;
@@ -281,11 +307,15 @@ export class BenchmarkService {
   /** @param remark what else is to be said of it */
   async #keep(
     course: Course,
-    { points, beyond, census }: Curve,
+    { points, beyond, last: { processes, reuse, calls } }: Curve,
     remark: string | null = null,
   ): Promise<Answer<Profile>> {
     const { request, domain, profiler, pages } = course;
-    const notes = [course.note, census && describeCensus(census), remark].filter((note) => note !== null);
+    const { hierarchy, warmCalls } = measureOf(course, 1);
+    const cold = warmCalls ? describeColdCalls(calls) : null;
+    const notes = [course.note, processes && describeCensus(processes), cold, remark].filter(
+      (note) => note !== null,
+    );
     const profile: Profile = {
       taskId: request.taskId,
       inputSize: request.inputSize,
@@ -298,6 +328,9 @@ export class BenchmarkService {
       points,
       ...(beyond !== null && beyond.length > 0 && { beyond }),
       ...(pages !== null && { pages }),
+      ...(hierarchy && { hierarchy }),
+      ...(reuse && { reuse }),
+      ...(calls && { calls }),
       measuredAtMs: this.#deps.clock.nowMs(),
     };
     const outcome = await this.#deps.propose({ type: 'profile-put', profile });
@@ -305,11 +338,20 @@ export class BenchmarkService {
     // It was deleted between the last measurement and now.
     return outcome.value.ok ? succeed(profile) : unknownTask(request.taskId);
   }
+}
 
-  #wantsCurve(ways: number, course: Course): Pick<Measure, 'wantsCurve'> {
-    const isWhole = ways === geometryOf(course).ways && TRAITS[course.profiler].simulates;
-    return isWhole ? { wantsCurve: true } : {};
-  }
+function measureOf(course: Course, ways: number): Measure {
+  const { profiler, hierarchy, warmCalls } = course;
+  const { ways: all, wayBytes } = geometryOf(course);
+  const { simulates } = TRAITS[profiler];
+  return {
+    profiler,
+    ways,
+    wayBytes,
+    ...(simulates && ways === all && { wantsCurve: true }),
+    ...(simulates && hierarchy && { hierarchy }),
+    ...(warmCalls && seesCache(course) && { warmCalls }),
+  };
 }
 
 /** The points of the cache, and those beyond it. */
@@ -326,14 +368,8 @@ function shorten(course: Course): Course {
   return { ...course, profiler: 'wallclock', note };
 }
 
-const geometryOf = ({ profiler, domain }: InstrumentChoice): LlcGeometry =>
-  measuredGeometry(profiler, domain);
-
-/** A shim of pyenv or asdf starts some thirty programs before the one that is meant: what is measured are they. */
-function describeCensus({ count, mostly, share }: ProcessCensus): string {
-  const percent = Math.round(share * 100);
-  return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; if that isn't what you mean to measure, name the interpreter itself in the command`;
-}
+const geometryOf = ({ profiler, domain, hierarchy }: Course): LlcGeometry =>
+  hierarchy === null ? measuredGeometry(profiler, domain) : { ways: domain.ways, wayBytes: domain.wayBytes };
 
 function refuse({ kind: _, log = '', ...failure }: Failure): Answer<never> {
   return fail({ ...failure, message: failure.message + log });

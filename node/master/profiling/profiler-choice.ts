@@ -24,12 +24,14 @@ const COMPILES_AT_RUN_TIME =
 /**
  * The quietest domain of the nodes that have the profiler wanted, or with `auto` the best that any node has.
  * @param profilersOf the profilers of a node
+ * @param warmCalls whether only warm handler calls are measured, which excludes the compiler
  */
 export function chooseInstrument(
   wanted: ProfilerName | 'auto',
   command: string,
   domains: readonly DomainOffer[],
   profilersOf: (node: NodeId) => readonly string[],
+  warmCalls = false,
 ): Answer<InstrumentChoice> {
   const having = (name: ProfilerName) => domains.filter(({ node }) => profilersOf(node).includes(name));
   if (domains.length === 0) return noNode();
@@ -42,7 +44,7 @@ export function chooseInstrument(
       message: `no node can measure by ${wanted} now; it can be had: ${others.join(', ') || 'nothing'}`,
     });
   }
-  const compiler = compilesAtRunTime(command);
+  const compiler = warmCalls ? null : compilesAtRunTime(command);
   for (const profiler of PROFILERS) {
     const domain = quietest(having(profiler));
     if (!domain || (compiler !== null && TRAITS[profiler].simulates)) continue;

@@ -1,5 +1,7 @@
 /** What the runs of a benchmark tell: the times and traffic of its points, or why there are none. Pure. */
+
 import { LINE_BYTES } from '../../../predictor/cachegrind.ts';
+import { ILLEGAL_INSTRUCTION } from '../../../predictor/onepass/counts.ts';
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Measurement, Run, RunResult } from '../../../protocols/schema/run.ts';
 import { median } from '../../../protocols/schema/statistics.ts';
@@ -7,10 +9,13 @@ import type { Measure, ProfilePoint } from '../../../protocols/schema/task.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
 import { pagesOf } from '../../state/run-times.ts';
 
+/** Also that of a shell whose command received the signal. */
+const SIGILL_STATUS = 128 + 4;
+
 /** Why there is no measurement. `instrument`: the program is well, but could not be measured in this way. */
 export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: string } & ApiFailure;
 
-export interface Reading extends Pick<Measurement, 'seconds' | 'processes'> {
+export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls'> {
   /** Bytes a second to and from memory; null: not known. */
   readonly bandwidth: number | null;
   /** Null: it tells of one number of ways. */
@@ -39,6 +44,12 @@ export function judge(
   if (measure === null || !TRAITS[measure.profiler].simulates) {
     return fail({ kind: 'request', code: 'UNPROCESSABLE', message: `the benchmark stopped: ${told}` });
   }
+  if (result?.exitStatus === SIGILL_STATUS)
+    return fail({
+      kind: 'instrument',
+      code: 'UNPROCESSABLE',
+      message: `${ILLEGAL_INSTRUCTION}; see /runs/${spec.id}`,
+    });
   // It has just worked by itself: a program that valgrind can't run, or not in any bearable time.
   const message = `the program works by itself, but not by ${measure.profiler}: ${told}`;
   return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
@@ -57,13 +68,15 @@ function readingOf(result: RunResult, measure: Measure | null, alone: number): R
     };
   if (measurement === null) return null;
   const { curve = null, ...rest } = measurement;
+  // The plain run of a handler is mostly start-up, during which no miss was counted.
+  const duration = rest.calls === undefined ? alone : Math.min(alone, rest.seconds);
   return {
     ...rest,
-    bandwidth: bandwidthOf(result, measure, alone),
+    bandwidth: bandwidthOf(result, measure, duration),
     pages: null,
     curve:
       curve?.map(({ ways, seconds, llMisses }) =>
-        pointOf(ways, [{ seconds, bandwidth: trafficOf(llMisses, alone) }]),
+        pointOf(ways, [{ seconds, bandwidth: trafficOf(llMisses, duration) }]),
       ) ?? null,
   };
 }

@@ -170,6 +170,11 @@ const ExplanationBody = named('Explanation', {
     version: nullable(Type.Integer()),
   }),
   full_cache_seconds: nullable(Type.Number()),
+  simulated: Type.Optional(
+    Type.Boolean({
+      description: 'True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time.',
+    }),
+  ),
   slowdown: Type.Array(Type.Number(), {
     description: 'Expected, for 1 way and more, relative to all of them. Empty in mode INOP.',
   }),
@@ -282,6 +287,7 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
     backend: PREDICTION_BACKEND,
   },
   full_cache_seconds: explained.prediction.fullCacheSeconds,
+  ...(explained.prediction.isSimulated && { simulated: true }),
   slowdown: [...explained.prediction.slowdown],
   quantiles: explained.prediction.quantiles.map(({ level, slowdown }) => ({
     level,

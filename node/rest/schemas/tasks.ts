@@ -121,9 +121,20 @@ export const presentTask = ({
   version,
 });
 
-const { taskId: _, points, beyond: __, pages, ...profileProperties } = Profile.properties;
+const {
+  taskId: _,
+  points,
+  beyond: __,
+  reuse: ___,
+  hierarchy,
+  calls,
+  pages,
+  ...profileProperties
+} = Profile.properties;
 const ProfileBody = named('Profile', {
   ...jsonProperties(profileProperties),
+  hierarchy: Type.Optional(jsonOf(hierarchy)),
+  calls: Type.Optional(jsonOf(calls)),
   pages: nullable(jsonOf(pages)),
   points: Type.Array(
     Type.Object({
@@ -139,6 +150,7 @@ const presentProfile = ({
   taskId: _,
   points,
   beyond: __,
+  reuse: ___,
   pages,
   ...profile
 }: Profile): Static<typeof ProfileBody> => ({

@@ -1,12 +1,15 @@
 /** Serves the calls on standard input one at a time, and exits after the last. */
-import { Channel } from './channel.ts';
+import { Channel, type ReceivedCall } from './channel.ts';
 import { createCompletion, exitedEarly } from './completion.ts';
 import { type Completion, invoke, type LoadedHandler } from './invoke.ts';
 import { loadHandler } from './load-handler.ts';
+import { CallRepeater } from './profile.ts';
 import { encodeException } from './results.ts';
 
 export function serveInput(responsePath: string, maxValueBytes: number): void {
   const channel = new Channel(responsePath);
+  const profilePath = process.env.FSCHED_PROFILE_FILE;
+  const repeater = profilePath === undefined ? null : new CallRepeater(profilePath);
   let loading: Promise<LoadedHandler> | undefined;
   /** The call that has no response yet. */
   let current: { readonly id: string; readonly completion: Completion } | null = null;
@@ -24,13 +27,24 @@ export function serveInput(responsePath: string, maxValueBytes: number): void {
     if (call === null) process.exit(status);
     if (call.traceparent === null) delete process.env.TRACEPARENT;
     else process.env.TRACEPARENT = call.traceparent;
-    const completion = createCompletion(maxValueBytes, (kind, json) => {
-      respond(kind, json);
+    serve(call);
+  }
+
+  function serve(call: ReceivedCall): void {
+    const completion = createCompletion(maxValueBytes, (...result) => {
+      const response = repeater === null ? result : repeater.end(result);
+      if (response === null) return serve(call);
+      respond(...response);
       serveNextCall();
     });
     current = { id: call.id, completion };
     loading ??= loadHandler();
-    loading.then((loaded) => invoke(loaded, call, completion)).catch(completion.reject);
+    loading
+      .then((loaded) => {
+        repeater?.begin();
+        invoke(loaded, call, completion);
+      })
+      .catch(completion.reject);
   }
 
   process.on('beforeExit', () => current?.completion.onIdle());

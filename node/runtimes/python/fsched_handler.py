@@ -34,6 +34,17 @@ def serve(response_path: str, max_value_bytes: int) -> int:
     with open(os.devnull, "rb") as empty:
         os.dup2(empty.fileno(), 0)
     pid, handler, count, kind = os.getpid(), None, 0, "value"
+    profile_path = os.environ.pop("FSCHED_PROFILE_FILE", None)
+
+    def call() -> bytes:
+        arguments = fsched_json.decode(event), LambdaContext(request_id, int(deadline_ms))
+        value = handler(*arguments[:count])
+        if hasattr(type(value), "__await__"):
+            from fsched_support import wait_for
+
+            value = wait_for(value)
+        return fsched_json.encode_value(value, max_value_bytes)
+
     with calls, open(response_path, "ab") as responses:
         for header in calls:
             request_id, deadline_ms, traceparent, length = header.decode().split()
@@ -45,13 +56,12 @@ def serve(response_path: str, max_value_bytes: int) -> int:
                 if handler is None:
                     handler = fsched_loader.load_handler()
                     count = argument_count(handler)
-                arguments = fsched_json.decode(event), LambdaContext(request_id, int(deadline_ms))
-                value = handler(*arguments[:count])
-                if hasattr(type(value), "__await__"):
-                    from fsched_support import wait_for
+                if profile_path is None:
+                    kind, body = "value", call()
+                else:
+                    from fsched_profile import repeat
 
-                    value = wait_for(value)
-                kind, body = "value", fsched_json.encode_value(value, max_value_bytes)
+                    kind, body = "value", repeat(call, profile_path)
             except BaseException as error:
                 if os.getpid() != pid:
                     raise

@@ -6,9 +6,10 @@
  * Processes that the program starts are measured too, each in a cache of its own, and added up. A process that forks
  * hands its counts on to the child, where they count again.
  */
+
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
-import { chown, type FileHandle, mkdir, open, opendir } from 'node:fs/promises';
+import { chown, mkdir, open, opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   type CachegrindSummary,
@@ -17,6 +18,7 @@ import {
   L1_CACHE,
   parseSummary,
 } from '../../../predictor/cachegrind.ts';
+import { cachegrindCache, priceCounts } from '../../../predictor/hierarchy/fallback.ts';
 import { findOnePass, type OnePassTool, verbatim } from '../../../predictor/onepass/tool.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -25,14 +27,13 @@ import type { Measure } from '../../../protocols/schema/task.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import type { Owner } from '../workspace/work-directory.ts';
 import { OnePassInstrument } from './one-pass.ts';
+import { readEnds } from './read-ends.ts';
 import type { Instrument, Profiler } from './types.ts';
 import { findValgrind } from './valgrind.ts';
 
 /** In the working directory of the program. */
 const FOLDER = '.fsched-cachegrind';
 const TRIAL_LIMIT_MS = 10_000;
-/** The simulated caches stand at the beginning of an output file, the totals and the last complaint at its end. */
-const END_BYTES = 1024;
 /** More processes than these are not one function. */
 const MAX_FILES = 20_000;
 
@@ -82,12 +83,14 @@ export class CachegrindProfiler implements Profiler {
 class CachegrindInstrument implements Instrument {
   readonly #valgrind: string;
   readonly #cache: { readonly bytes: number; readonly ways: number };
+  readonly #hasHierarchy: boolean;
   #summaries: readonly CachegrindSummary[] = [];
   #complaint: string | null = null;
 
-  constructor(valgrind: string, { ways, wayBytes }: Measure) {
+  constructor(valgrind: string, { ways, wayBytes, hierarchy }: Measure) {
     this.#valgrind = valgrind;
-    this.#cache = { bytes: ways * wayBytes, ways };
+    this.#cache = cachegrindCache({ ways, wayBytes, ...hierarchy });
+    this.#hasHierarchy = hierarchy !== undefined;
   }
 
   async wrap(
@@ -153,29 +156,15 @@ class CachegrindInstrument implements Instrument {
     if (this.#summaries.some((summary) => summary.llBytes !== bytes || summary.llWays !== ways)) {
       return fail(`valgrind simulated another cache than ${bytes} bytes in ${ways} ways`);
     }
-    const measurement = { ...estimate(this.#summaries), processes: censusOf(this.#summaries) };
+    const flat = estimate(this.#summaries);
+    const measurement = {
+      ...(this.#hasHierarchy ? priceCounts(flat.counts) : flat),
+      processes: censusOf(this.#summaries),
+    };
     // The program may have written into valgrind's files.
     if (!isValid(Measurement, measurement)) return fail('its counts make no sense');
     return succeed(measurement);
   }
-}
-
-/** Null for what is no ordinary file of this folder alone, such as a link or a FIFO. */
-async function readEnds(path: string): Promise<{ readonly head: string; readonly tail: string } | null> {
-  await using file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
-    () => null,
-  );
-  const found = await file?.stat();
-  if (!file || !found?.isFile() || found.nlink !== 1) return null;
-  return {
-    head: await readAt(file, 0),
-    tail: await readAt(file, Math.max(0, found.size - END_BYTES)),
-  };
-}
-
-async function readAt(file: FileHandle, position: number): Promise<string> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(END_BYTES), 0, END_BYTES, position);
-  return buffer.toString('latin1', 0, bytesRead);
 }
 
 /** The last thing that valgrind said, without its `==PID==`. */

@@ -2,9 +2,12 @@
  * The curve of cachegrind's cache over all numbers of ways by one execution, with valgrind's tool of our own
  * (`predictor/onepass/`). It takes as long as one execution by cachegrind, which stands in for it where it can't be had.
  */
+
 import { constants, copyFile, lchown, mkdir, open, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type CycleEstimate, censusOf, estimate } from '../../../predictor/cachegrind.ts';
+import { Simulation, totalReuse } from '../../../predictor/hierarchy/simulation.ts';
+import { measuredPart } from '../../../predictor/onepass/calls.ts';
 import {
   expectedMisses,
   type ProcessCounts,
@@ -19,11 +22,10 @@ import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { countsFileOf, type Owner } from '../workspace/work-directory.ts';
 import type { Instrument } from './types.ts';
+import { ENV, repeatVariable, withoutBackgroundJit } from './warm-calls.ts';
 
 /** In the working directory of the program, which can't look into that of the node. */
 const FOLDER = '.fsched-onepass';
-/** Where all systems have it (POSIX leaves that open, but `#!` lines count on it). */
-const ENV = '/usr/bin/env';
 /** Of the program that the launcher starts. */
 const COUNTS_FD = 4;
 
@@ -72,7 +74,10 @@ export class OnePassInstrument implements Instrument {
       countsFd: COUNTS_FD,
       log: `${verbatim(folder)}/%p.log`,
     };
-    return [ENV, `VALGRIND_LIB=${folder}`, ...onePassWords(valgrind, options), ...command];
+    const words = [`VALGRIND_LIB=${folder}`, ...onePassWords(valgrind, options)];
+    return this.#measure.warmCalls
+      ? [ENV, repeatVariable(directory), ...words, ...withoutBackgroundJit(command)]
+      : [ENV, ...words, ...command];
   }
 
   async collect(directory: string): Promise<void> {
@@ -91,19 +96,28 @@ export class OnePassInstrument implements Instrument {
     if (this.#isReplaced) return this.#deps.substitute.reading(executionTimeNs);
     const counts = this.#counts ?? fail('valgrind left no counts');
     if (!counts.ok) return counts;
+    const { records, calls } = measuredPart(counts.value);
+    const { hierarchy, warmCalls } = this.#measure;
+    const reuse = totalReuse(records);
+    const simulation = hierarchy && new Simulation(reuse, { ...this.#measure, ...hierarchy });
+    const withWays = (ways: number): CycleEstimate =>
+      simulation?.withWays(ways) ?? this.#flatEstimate(records, ways);
     const curve = waysToTell(this.#measure.ways, MAX_WAYS).map((ways) => {
-      const { seconds, counts: all } = this.#estimate(counts.value, ways);
+      const { seconds, counts: all } = withWays(ways);
       return { ways, seconds, llMisses: all.llMisses };
     });
     const measurement = {
-      ...this.#estimate(counts.value, this.#measure.ways),
-      processes: censusOf(byProcess(counts.value).map((each) => this.#summaryOf(each, this.#measure.ways))),
+      ...withWays(this.#measure.ways),
+      processes: censusOf(byProcess(records).map((each) => this.#summaryOf(each, this.#measure.ways))),
       curve,
+      ...(hierarchy && { reuse }),
+      ...(warmCalls && calls > 0 && { calls }),
     };
     return isValid(Measurement, measurement) ? succeed(measurement) : fail('its counts make no sense');
   }
 
-  #estimate(all: readonly ProcessCounts[], ways: number): CycleEstimate {
+  /** For a cluster whose feature level has no cache hierarchies. */
+  #flatEstimate(all: readonly ProcessCounts[], ways: number): CycleEstimate {
     return estimate(all.map((counts) => this.#summaryOf([counts], ways)));
   }
 

@@ -1,8 +1,10 @@
 /** What a node can measure by. */
+
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Measure, PROFILERS, type ProfilerName } from '../../../protocols/schema/task.ts';
 import type { Logger } from '../../lib/ports.ts';
 import type { Instrument, Profiler } from './types.ts';
+import { callStopwatch } from './warm-calls.ts';
 
 export class ProfilerSet {
   readonly #profilers: readonly Profiler[];
@@ -63,5 +65,5 @@ export const resctrlProfiler = (options: { readonly enforces: () => boolean }): 
     options.enforces()
       ? succeed(undefined)
       : fail('this node does not hold cache partitions: it needs a CPU with cache allocation and resctrl'),
-  instrument: () => stopwatch,
+  instrument: ({ warmCalls }) => (warmCalls ? callStopwatch() : stopwatch),
 });

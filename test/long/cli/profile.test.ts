@@ -59,6 +59,19 @@ describe('fsched profile', { skip: missingTools() }, () => {
     );
   });
 
+  test('SIGILL gets an explanation and no report, also when a shell hides it', async () => {
+    const program = compile(PROGRAMS.illegal, folder);
+    for (const [command, status] of [
+      [[program, '1'], 132],
+      [['sh', '-c', `${program} 1; true`], 1],
+    ] as const) {
+      const { exitCode, stderr } = await bundle.run(['profile', '--json', '--', ...command]);
+      assert.equal(exitCode, status, stderr);
+      assert.match(stderr, /AVX-512/);
+      assert.doesNotMatch(stderr, /neededWays/);
+    }
+  });
+
   test('says what is wrong, by its exit code, too', async () => {
     const script = join(folder, 'bad.sh');
     await writeFile(script, 'echo no such size >&2; exit 3\n');

@@ -30,8 +30,10 @@ const missing = typeof here === 'string' && here;
 async function otherTools(): Promise<string | false> {
   if (typeof here === 'string') return here;
   const then = JSON.parse(await readFile(join(DATA, 'curves.json'), 'utf8')).tools as Tools;
+  // A change to our own tool must not change the counts, so it is no reason to skip.
   return (
-    !isDeepStrictEqual(then, here) && `measured by ${JSON.stringify(then)}, here are ${JSON.stringify(here)}`
+    !isDeepStrictEqual({ ...then, onepass: here.onepass }, here) &&
+    `measured by ${JSON.stringify(then)}, here are ${JSON.stringify(here)}`
   );
 }
 

@@ -108,7 +108,7 @@ describe('the portrait of a program', () => {
     assert.ok(workingSetBytes > 900 * KIB && workingSetBytes < 1200 * KIB, `${workingSetBytes}`);
     assert.equal(touchedBytes, 1000 * KIB);
     assert.ok(neededWays > 8 && neededWays <= 16, `${neededWays}`);
-    assert.ok((ways[0] ?? 0) > 2 && ways.at(-1) === 1);
+    assert.ok((ways[0] ?? 0) > 1.8 && ways.at(-1) === 1);
   });
 
   test('of one that gains nothing says that one way is enough', () => {

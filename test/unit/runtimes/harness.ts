@@ -18,6 +18,7 @@ interface Options {
   readonly events?: readonly (string | null)[];
   readonly name?: string;
   readonly dependencies?: Files;
+  readonly environment?: Readonly<Record<string, string>>;
   readonly isScript?: boolean;
 }
 
@@ -50,7 +51,7 @@ function splitResponses(bytes: Buffer) {
 /** The first file has the handler. `output` is what the function wrote to ./output. */
 export async function run(
   files: Files,
-  { events = [null], name = 'handler', dependencies, isScript }: Options = {},
+  { events = [null], name = 'handler', dependencies, environment, isScript }: Options = {},
 ) {
   const [file = ''] = Object.keys(files);
   const kind = file.endsWith('.py') ? 'python' : 'node';
@@ -72,7 +73,7 @@ export async function run(
         });
     const child = spawn(words[0], [...words.slice(1), ...(isScript ? [join('code', file)] : [])], {
       cwd,
-      env: { PATH: USUAL_PATH, LANG: 'C.UTF-8', ...variables },
+      env: { PATH: USUAL_PATH, LANG: 'C.UTF-8', ...variables, ...environment },
       timeout: 60_000,
     });
     const deadlineMs = Date.now() + 600_000;

@@ -87,7 +87,7 @@ describe('the neural model', () => {
       ensemble: [randomNetwork([65, 48, thresholds.length], randomFrom(1))],
     }));
     const refused = model.load(7, former);
-    assert.ok(!refused.ok && /features of version 1, .* version 4; train them again/.test(refused.error));
+    assert.ok(!refused.ok && /features of version 1, .* version \d; train them again/.test(refused.error));
     assert.equal(model.info().version, 0);
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });

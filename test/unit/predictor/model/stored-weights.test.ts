@@ -10,6 +10,7 @@ const SLOWDOWNS: Readonly<Record<number, string>> = {
   2: '1.2658 1.2638 1.2613 1.0000',
   3: '1.2658 1.2638 1.2613 1.0000',
   4: '1.2726 1.2707 1.2701 1.0000',
+  5: '1.2724 1.2705 1.2699 1.0000',
 };
 
 function load(version: number): ModelPredictor {

@@ -1,0 +1,41 @@
+/**
+ * Measures a handler without its runtime's start-up. When FSCHED_PROFILE_FILE is set, the Python and Node runtimes
+ * repeat the call, mark each one for the valgrind tool, and write the seconds of each to that file.
+ */
+import { basename, join } from 'node:path';
+import { typicalCall } from '../../../predictor/onepass/calls.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { readEnds } from './read-ends.ts';
+import type { Instrument } from './types.ts';
+
+/** POSIX leaves the location open, but `#!` lines rely on it. */
+export const ENV = '/usr/bin/env';
+const DURATIONS_FILE = '.fsched-calls';
+
+export const repeatVariable = (directory: string): string =>
+  `FSCHED_PROFILE_FILE=${join(directory, DURATIONS_FILE)}`;
+
+/** Valgrind runs one thread at a time, so V8's background compiler would still be working during the measured calls. */
+export const withoutBackgroundJit = (command: readonly string[]): readonly string[] =>
+  command.some((word) => basename(word) === 'handler-program.cjs')
+    ? command.toSpliced(1, 0, '--single-threaded')
+    : command;
+
+/** Times the whole process if its runtime reports no calls. */
+export function callStopwatch(): Instrument {
+  let durations: number[] = [];
+  return {
+    wrap: async (command, directory) => [ENV, repeatVariable(directory), ...command],
+    async collect(directory) {
+      const file = await readEnds(join(directory, DURATIONS_FILE)).catch(() => null);
+      durations = file?.head.split(' ').map(Number) ?? [];
+    },
+    reading(executionTimeNs) {
+      const whole = { seconds: executionTimeNs / 1e9, counts: null, processes: null };
+      // The function can write to the file.
+      const isPlausible = durations.every((seconds) => seconds > 0 && seconds <= whole.seconds);
+      const seconds = isPlausible ? typicalCall(durations, (each) => each) : undefined;
+      return succeed(seconds === undefined ? whole : { ...whole, seconds, calls: durations.length });
+    },
+  };
+}
