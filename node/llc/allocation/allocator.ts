@@ -29,9 +29,33 @@ export function openWays(
   return { closids, limits, nextTicket: 1, domains };
 }
 
-/** Partitions over all domains that there are classes of service for, one being kept for the pool. */
-export function partitionsLeft(state: WayState): number {
-  return state.closids - 1 - state.domains.reduce((sum, { partitions }) => sum + partitions.length, 0);
+/** Partitions that a domain still has CLOSIDs for. A CLOSID has a mask in every domain; one is kept for the pool. */
+export function partitionsLeft(state: WayState, domainId: number): number {
+  return state.closids - 1 - (state.domains.find(({ id }) => id === domainId)?.partitions.length ?? 0);
+}
+
+/** Makes all best-effort partitions of a domain share its unreserved ways, because guests have joined them. */
+export function shareAll(state: WayState, domainId: number): Plan {
+  const before = state.domains.find(({ id }) => id === domainId);
+  if (before === undefined) return { state, steps: [] };
+  const { domain, steps } = makeYield(before);
+  const wanted = popCount(lendableMask(domain));
+  const partitions = domain.partitions.map((each) =>
+    each.wanted === undefined ? each : { ...each, wanted },
+  );
+  return { state: withDomain(state, { ...domain, partitions }), steps };
+}
+
+/** Passes a partition or pool slot to another holder. No mask changes. */
+export function handOver(state: WayState, from: string, to: string): WayState {
+  const rename = <T extends { readonly id: string }>(each: T): T =>
+    each.id === from ? { ...each, id: to } : each;
+  const domains = state.domains.map((domain) => ({
+    ...domain,
+    partitions: domain.partitions.map(rename),
+    members: domain.members.map(rename),
+  }));
+  return { ...state, domains };
 }
 
 /** A partition for a run that gains from one; a place in the pool for others, and while CLOSIDs are used up. */
@@ -61,7 +85,7 @@ function askedOf(domain: DomainState, { wanted, ...request }: WayRequest): WayRe
 }
 
 function lendIn(state: WayState, domain: DomainState, request: WayRequest): Outcome<Loan, Refusal> {
-  if (request.sensitive && request.wait !== true && partitionsLeft(state) > 0) {
+  if (request.sensitive && request.wait !== true && partitionsLeft(state, domain.id) > 0) {
     return lendPartition(state, domain, request);
   }
   return joinPool(state, domain, request);
@@ -85,8 +109,8 @@ export function giveBack(state: WayState, id: string): Plan {
 
 /** Moves up who has waited longest among those that a partition can be made for, but for `except`; null: nobody. */
 export function promote(state: WayState, except: ReadonlySet<string> = new Set()): Loan | null {
-  if (partitionsLeft(state) <= 0) return null;
   const waiting = state.domains
+    .filter(({ id }) => partitionsLeft(state, id) > 0)
     .flatMap((domain) =>
       domain.members.filter((member) => member.waiting).map((member) => ({ domain, member })),
     )

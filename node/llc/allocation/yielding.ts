@@ -9,6 +9,17 @@ import { freeMask } from './domain.ts';
 import { overlap, type Span, spanMask, spansOf } from './spans.ts';
 import type { DomainState, Partition, Step, WayRequest } from './types.ts';
 
+/** Enough masks to separate streaming, sensitive and intermediate runs. */
+const MAX_BEST_EFFORT_PARTITIONS = 3;
+
+/**
+ * The most partitions that best-effort runs hold in one domain; further runs share them. Each ties up a CLOSID and a
+ * minimal mask that a guaranteed run cannot reclaim.
+ * @param partitions that the domain has CLOSIDs for
+ */
+export const bestEffortPartitions = (partitions = Number.POSITIVE_INFINITY): number =>
+  Math.max(1, Math.min(MAX_BEST_EFFORT_PARTITIONS, Math.floor(partitions / 2)));
+
 /** Whether it has fewer ways than it would have if there were enough. */
 export const hasYielded = ({ span, wanted = 0 }: Partition): boolean => span.count < wanted;
 

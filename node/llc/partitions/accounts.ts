@@ -8,6 +8,7 @@ import { unpromisedWays } from '../allocation/domain.ts';
 import { poolCapacity, sharedWays } from '../allocation/pool.ts';
 import { spanMask } from '../allocation/spans.ts';
 import type { PoolLimits, WayState } from '../allocation/types.ts';
+import { bestEffortPartitions } from '../allocation/yielding.ts';
 import type { LlcDomain, Topology } from '../types.ts';
 import type { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
@@ -55,7 +56,7 @@ export class Accounts {
   /** Leases that nothing holds. */
   counted(mount: Mount | null): HeldLease[] {
     const held = heldBy(mount);
-    return [...this.leases].filter(({ id }) => !held.has(id));
+    return [...this.leases].filter(({ id, overcommitted }) => !held.has(id) && !overcommitted);
   }
 
   /** Leases that have any part in this, also those whose ways are on their way to them, or back. */
@@ -89,11 +90,13 @@ export class Accounts {
     return { code: 'FULL', message };
   }
 
-  /** Lends ways that nothing holds. */
+  /** Lends ways that nothing holds. A best-effort lease is never refused: beyond the free ways it counts for none. */
   count(lease: HeldLease, reason: string, mount: Mount | null): PartitionRefusal | null {
     const refusal = this.refuseFull(lease, this.counted(mount), mount);
-    if (refusal !== null) return refusal;
+    if (refusal !== null && !lease.isBestEffort) return refusal;
     const isShort = this.#isShort(lease, mount);
+    const peers = lease.yields === null ? [] : this.#yielding(lease.domain, this.counted(mount));
+    if (refusal !== null || peers.length >= bestEffortPartitions()) lease.overcommit(null);
     lease.lose(reason);
     this.leases.add(lease);
     if (isShort) for (const each of this.#yielding(lease.domain, this.counted(mount))) each.ways = 1;
@@ -137,7 +140,7 @@ export class Accounts {
   #holdingOf(
     id: number,
     mount: Mount | null,
-  ): Pick<LentDomain, 'masks' | 'minWays' | 'poolBandwidthPercent'> {
+  ): Pick<LentDomain, 'masks' | 'minWays' | 'partitions' | 'poolBandwidthPercent'> {
     const domain = mount === null ? undefined : byId(mount.state.domains, id);
     if (mount === null || domain === undefined) {
       const ways = byId(this.#options.topology.domains, id)?.ways ?? 0;
@@ -149,6 +152,7 @@ export class Accounts {
     return {
       masks: { reserve: spanMask(reserve), foreign, io, pool: pool === null ? 0 : spanMask(pool) },
       minWays,
+      partitions: Math.max(0, mount.state.closids - 1),
       poolBandwidthPercent: pool === null ? null : mount.state.limits.bandwidthPercent,
     };
   }
@@ -189,9 +193,27 @@ function heldBy(mount: Mount | null): ReadonlySet<string> {
   );
 }
 
-function describe({ runId, attempt, ways, sensitive, hold, mask, trail }: HeldLease): LentWays {
+function describe({
+  runId,
+  attempt,
+  ways,
+  sensitive,
+  hold,
+  mask,
+  trail,
+  overcommitted,
+}: HeldLease): LentWays {
   const occupancyBytes = trail.summary().occupancyBytes?.last ?? null;
-  return { runId, attempt, ways, sensitive, hold, mask, occupancyBytes };
+  return {
+    runId,
+    attempt,
+    ways,
+    sensitive,
+    hold,
+    mask,
+    occupancyBytes,
+    ...(overcommitted && { overcommitted }),
+  };
 }
 
 /** Null when nothing was counted of any. */

@@ -1,12 +1,13 @@
 /** Makes our groups, writes the masks that the allocator asks for, and limits memory bandwidth. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Logger } from '../../lib/ports.ts';
-import { type Span, spanMask } from '../allocation/spans.ts';
+import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
 import { formatMask } from '../masks.ts';
 import { inGroup, ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { formatSchemata, parseSchemata } from '../resctrl/schemata.ts';
+import { GroupTable } from './group-table.ts';
 import type { HeldLease } from './held-lease.ts';
 import { isAbsent, type Masks, readMasks, removeGroup, schemataOf } from './survey.ts';
 import { outside, strayThreads, type ThreadsOf } from './tasks.ts';
@@ -35,6 +36,9 @@ export class OurGroups {
   readonly #parts: OurGroupsParts;
   /** Whether there may be a group of the pool. */
   hasPool = false;
+  readonly table = new GroupTable();
+  /** By domain: the mask of a pool that also fills idle ways. */
+  readonly widePools = new Map<number, Span>();
 
   constructor(parts: OurGroupsParts) {
     this.#parts = parts;
@@ -58,6 +62,49 @@ export class OurGroups {
     return 'made';
   }
 
+  /**
+   * Finds a group for a new partition. A group is reused across domains only when no CLOSID is left, because a program
+   * that leaves its own domain's CPUs could fill the other partition.
+   */
+  async claim({ id, domain }: HeldLease, { closids }: WayState): Promise<'made' | 'there' | Shortage> {
+    const reused = this.table.groups.size < closids - 1 ? undefined : this.table.unusedIn(domain);
+    const made = reused === undefined ? await this.make(id) : 'made';
+    if (made === 'made' || made === 'there') this.table.add(id, reused ?? id, domain);
+    return made;
+  }
+
+  /** Gives up a partition. Its group is removed, unless it serves another domain. May be repeated after an error. */
+  async vacate(partition: string, domain: number, domains: readonly DomainState[]): Promise<void> {
+    const group = this.table.groupOf(partition);
+    if (group === undefined) return;
+    if (this.table.isReused(partition)) await this.#write(group, domains, domain, null);
+    else await removeGroup(this.#parts.fs, group);
+    this.table.delete(partition);
+  }
+
+  /** Lets the pool fill `wide` in a domain; null restores its own ways. */
+  async widenPool({ domains }: WayState, domain: number, wide: Span | null): Promise<void> {
+    if (sameSpan(this.widePools.get(domain) ?? null, wide)) return;
+    const { fs, pool, topology } = this.#parts;
+    const masks = masksBy(
+      domains,
+      ({ id, pool: own }) => (id === domain ? wide : this.widePools.get(id)) ?? own,
+    );
+    if (this.hasPool) await fs.write(`${pool}/schemata`, schemataOf(topology.caches, masks));
+    if (wide === null) this.widePools.delete(domain);
+    else this.widePools.set(domain, wide);
+  }
+
+  /** The masks that the group of a lease must have. */
+  expectedMasks(lease: HeldLease, { domains }: WayState): Masks {
+    const owner = lease.host ?? lease;
+    return masksBy(domains, ({ id, pool, partitions }) => {
+      if (lease.hold === 'pool') return this.widePools.get(id) ?? pool;
+      if (id !== lease.domain) return this.table.spanOf(lease.group ?? '', id);
+      return owner.wide ?? partitions.find((each) => each.id === owner.id)?.span;
+    });
+  }
+
   /** A group that tells which threads of the pool are of a lease, and counts for them. Null: it can't be had. */
   async makeMonitor(leaseId: string): Promise<string | null> {
     const group = `${this.#parts.pool}/mon_groups/${leaseId}`;
@@ -73,6 +120,7 @@ export class OurGroups {
   async removePool(): Promise<void> {
     if (this.hasPool) await removeGroup(this.#parts.fs, this.#parts.pool);
     this.hasPool = false;
+    this.widePools.clear();
   }
 
   /**
@@ -108,10 +156,20 @@ export class OurGroups {
     to: Span | null,
   ): Promise<void> {
     const { fs, pool, topology } = this.#parts;
-    if (holder !== null && to === null) return removeGroup(fs, holder);
-    if (holder === null) pools.set(domain, to);
-    const masks = masksBy(domains, ({ id }) => (holder === null ? pools.get(id) : id === domain ? to : null));
-    await fs.write(`${holder ?? pool}/schemata`, schemataOf(topology.caches, masks));
+    if (holder === null) {
+      pools.set(domain, to);
+      const masks = masksBy(domains, ({ id }) => this.widePools.get(id) ?? pools.get(id));
+      return fs.write(`${pool}/schemata`, schemataOf(topology.caches, masks));
+    }
+    if (to === null) return this.vacate(holder, domain, domains);
+    await this.#write(this.table.groupOf(holder) ?? holder, domains, domain, to);
+    this.table.setSpan(holder, to);
+  }
+
+  #write(group: string, domains: readonly DomainState[], domain: number, span: Span | null): Promise<void> {
+    const { fs, topology } = this.#parts;
+    const masks = masksBy(domains, ({ id }) => (id === domain ? span : this.table.spanOf(group, id)));
+    return fs.write(`${group}/schemata`, schemataOf(topology.caches, masks));
   }
 
   async #limitPool(): Promise<void> {
@@ -124,11 +182,17 @@ export class OurGroups {
   async limitRun(lease: HeldLease): Promise<void> {
     const { fs, topology, percentFor } = this.#parts;
     const wanted = percentFor?.(lease) ?? null;
-    if (wanted === null) return;
+    if (wanted === null || lease.group === null) return;
     const held = await holdableBandwidth(wanted, fs, topology);
     if (!held.ok || held.value === UNLIMITED_PERCENT) return;
-    const isSet = await this.#limit(lease.id, held.value, (domain) => domain === lease.domain);
+    const isSet = await this.#limit(lease.group, held.value, (domain) => domain === lease.domain);
     if (isSet) lease.bandwidthPercent = held.value;
+  }
+
+  /** Lifts the bandwidth limit of a lease before another lease uses its group in that domain. */
+  async unlimitRun({ group, domain, bandwidthPercent }: HeldLease): Promise<void> {
+    if (group !== null && bandwidthPercent !== null)
+      await this.#limit(group, UNLIMITED_PERCENT, (id) => id === domain);
   }
 
   /**
@@ -155,13 +219,12 @@ export async function compare(
   lease: HeldLease,
   group: string,
   pids: readonly number[],
-  state: WayState,
+  expected: Masks,
   { fs, threadsOf }: { readonly fs: ResctrlFs; readonly threadsOf: ThreadsOf },
 ): Promise<void> {
   const masks = await readMasks(fs, group);
   if (masks === null) return;
-  for (const [domain, mask] of masksOf(state, group === lease.id ? lease.id : null)) {
-    const wanted = domain === lease.domain && lease.wide !== null ? spanMask(lease.wide) : mask;
+  for (const [domain, wanted] of expected) {
     const actual = masks.get(domain);
     // One that is missing has just gone offline: the next round gives it up.
     if (actual === wanted || actual === undefined) continue;
@@ -170,13 +233,6 @@ export async function compare(
   }
   const strays = await strayThreads(fs, lease.monitor ?? group, pids, threadsOf);
   if (strays.length > 0) lease.become(outside(strays));
-}
-
-/** What the group of a holder may fill in all domains; null is the pool. */
-function masksOf({ domains }: WayState, holder: string | null): Masks {
-  return masksBy(domains, ({ pool, partitions }) =>
-    holder === null ? pool : partitions.find(({ id }) => id === holder)?.span,
-  );
 }
 
 /** A group is on the reserve in domains that it holds nothing of. */

@@ -22,9 +22,12 @@ export class HeldLease implements Lease {
   /** Null: not known. */
   readonly neededBandwidth: number | null;
   /** Null: it is lent no spare ways. */
-  slowdowns: Slowdowns | null;
+  readonly slowdowns: Slowdowns | null;
+  /** False once the kernel has refused a wider mask. */
+  mayWiden = true;
   /** Null: its ways are its own for good. */
   readonly yields: Yields | null;
+  readonly exclusive: boolean;
   readonly trail = new CounterTrail();
   /** Processes that entered. */
   readonly pids = new Set<number>();
@@ -32,6 +35,10 @@ export class HeldLease implements Lease {
   /** Monitoring group, or the control group itself where it has that alone; null without one. */
   monitor: string | null = null;
   released = false;
+  /** Whether it counts for no ways: it is a guest, or runs in the reserve. */
+  overcommitted = false;
+  /** The lease whose partition or pool slot it shares; see `guests.ts`. */
+  host: HeldLease | null = null;
   /** Position in its domain. */
   mask: number | null = null;
   bandwidthPercent: number | null = null;
@@ -44,6 +51,7 @@ export class HeldLease implements Lease {
   readonly #asked: number;
   #hasShared = false;
   #group: string | null = null;
+  #hold: Hold = 'counted';
   #standing: Standing = { enforcement: 'unenforced', reason: 'it has not been lent yet' };
   #recorded: Standing | null = null;
 
@@ -59,6 +67,7 @@ export class HeldLease implements Lease {
     this.neededBandwidth = request.bandwidthBytesPerSecond ?? null;
     this.slowdowns = request.slowdowns ?? null;
     this.yields = request.yields ?? null;
+    this.exclusive = request.exclusive === true;
     this.#asked = request.ways;
   }
 
@@ -73,8 +82,11 @@ export class HeldLease implements Lease {
   }
 
   get hold(): Hold {
-    if (this.#group === null) return 'counted';
-    return this.#group === this.id ? 'partition' : 'pool';
+    return this.#hold;
+  }
+
+  get isBestEffort(): boolean {
+    return this.yields !== null || !this.sensitive;
   }
 
   /** Without a monitoring group its threads can't be told from those of other members of the pool. */
@@ -104,7 +116,21 @@ export class HeldLease implements Lease {
     this.#recorded ??= this.#standing;
   }
 
-  join(group: string, monitor: string | null, standing: Standing): void {
+  overcommit(host: HeldLease | null): void {
+    this.overcommitted = true;
+    this.host = host;
+    this.ways = 1;
+  }
+
+  /** Takes the place of its host, which has ended. */
+  succeed(host: HeldLease): void {
+    this.overcommitted = false;
+    this.host = null;
+    this.wide = host.wide;
+  }
+
+  join(hold: Hold, group: string, monitor: string | null, standing: Standing): void {
+    this.#hold = hold;
     this.#group = group;
     this.monitor = monitor;
     this.become(standing);
@@ -133,6 +159,8 @@ export class HeldLease implements Lease {
   /** Its standing stays as it was. */
   leave(): void {
     this.#group = null;
+    this.#hold = 'counted';
+    this.host = null;
     this.monitor = null;
     this.mask = null;
     this.wide = null;
@@ -165,15 +193,20 @@ export class HeldLease implements Lease {
 }
 
 /** Tells each lease where in its domain it is, and how much is left of its ways where it yields. */
-export function showMasks(leases: ReadonlyMap<string, HeldLease>, { domains }: WayState): void {
+export function showMasks(
+  leases: ReadonlyMap<string, HeldLease>,
+  { domains }: WayState,
+  widePools: ReadonlyMap<number, Span>,
+): void {
   const show = (id: string, span: Span | null, ways: number) => {
     const lease = leases.get(id);
     if (lease === undefined || span === null) return;
     lease.mask = spanMask(lease.wide ?? span);
     if (lease.yields !== null) lease.ways = ways;
   };
-  for (const { partitions, members, pool } of domains) {
+  for (const { id: domain, partitions, members, pool } of domains) {
     for (const { id, span } of partitions) show(id, span, span.count);
-    for (const { id, ways } of members) show(id, pool, ways);
+    for (const { id, ways } of members) show(id, widePools.get(domain) ?? pool, ways);
   }
+  for (const lease of leases.values()) if (lease.host !== null) lease.mask = lease.host.mask;
 }

@@ -14,6 +14,7 @@ import { ResctrlError } from '../resctrl/port.ts';
 import { Accounts } from './accounts.ts';
 import { GroupNames } from './group-names.ts';
 import type { Shortage } from './groups.ts';
+import { mustShare } from './guests.ts';
 import { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
 import { MountKeeper, type MountKeeperDependencies } from './mount-keeper.ts';
@@ -220,8 +221,32 @@ export class PartitionManager implements Partitions {
     await mount.refresh();
     const refusal = this.#refuse(lease);
     if (refusal !== null) return refusal;
+    if (!mustShare(lease, mount.leases, mount.state)) {
+      const answer = await this.#allocate(mount, lease, wait);
+      if (answer === 'limbo' || answer?.code !== 'FULL' || !lease.isBestEffort) return answer;
+    }
+    if (!(await mount.addGuest(lease))) {
+      lease.overcommit(null);
+      lease.become({
+        enforcement: 'shared',
+        reason: 'all ways are allocated, so it runs in the system reserve',
+      });
+    }
+    this.#accounts.leases.add(lease);
+    return null;
+  }
+
+  async #allocate(
+    mount: Mount,
+    lease: HeldLease,
+    wait: string | null,
+  ): Promise<PartitionRefusal | 'limbo' | null> {
     // The allocator knows nothing of leases that are only counted.
-    const full = this.#accounts.refuseFull(lease, mount.leases, mount);
+    const full = this.#accounts.refuseFull(
+      lease,
+      mount.leases.filter(({ host }) => host === null),
+      mount,
+    );
     if (full !== null && this.#accounts.counted(mount).length > 0) return full;
     let lent = await mount.lend(lease, wait);
     if (lent.kind === 'short' && wait === null) {
@@ -232,8 +257,8 @@ export class PartitionManager implements Partitions {
     if (lent.kind === 'failed') return this.#count(lease, lent.reason);
     if (lent.kind === 'refused') {
       const { code, message } = lent.refusal;
-      if (code !== 'NO_WAYS' && code !== 'POOL_FULL') return this.#count(lease, message);
-      return { code: 'FULL', message };
+      const isFull = code === 'NO_WAYS' || code === 'POOL_FULL' || lease.exclusive;
+      return isFull ? { code: 'FULL', message } : this.#count(lease, message);
     }
     this.#accounts.leases.add(lease);
     return null;
@@ -311,7 +336,7 @@ export class PartitionManager implements Partitions {
     const taken = new Set([...this.#accounts.known(this.#keeper.mount)].map(({ id }) => id));
     for (let twin = 1; ; twin++) {
       const id = twin === 1 ? name : `${name}-${twin}`;
-      if (!taken.has(id)) return id;
+      if (!taken.has(id) && !this.#keeper.mount?.groups.has(id)) return id;
     }
   }
 }

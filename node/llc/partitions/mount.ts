@@ -4,16 +4,18 @@
  * as they are.
  */
 import type { Logger } from '../../lib/ports.ts';
-import { giveBack, lend, promote } from '../allocation/allocator.ts';
+import { giveBack, handOver, lend, promote, shareAll } from '../allocation/allocator.ts';
 import { rebase } from '../allocation/rebase.ts';
-import { type Span, sameSpan } from '../allocation/spans.ts';
+import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import { maySpare } from '../allocation/spare.ts';
 import type { PoolLimits, Refusal, Step, WayState } from '../allocation/types.ts';
 import { hasYielded } from '../allocation/yielding.ts';
+import { intersect } from '../masks.ts';
 import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { GroupNames } from './group-names.ts';
 import { compare, holdable, OurGroups, type OurGroupsParts, type Shortage } from './groups.ts';
+import { chooseHost, guestsOf } from './guests.ts';
 import { type HeldLease, showMasks } from './held-lease.ts';
 import { RootGroup, type RootNote } from './root-group.ts';
 import { spareOf, whyShared } from './spare-of.ts';
@@ -26,7 +28,15 @@ import {
   survey,
   unlessVanished,
 } from './survey.ts';
-import { emptyInto, type ListFamilies, moveProcess, outside, readTasks, type ThreadsOf } from './tasks.ts';
+import {
+  emptyInto,
+  evict,
+  type ListFamilies,
+  moveProcess,
+  outside,
+  readTasks,
+  type ThreadsOf,
+} from './tasks.ts';
 import { ENFORCED, unenforced } from './types.ts';
 
 export interface MountParts extends Pick<OurGroupsParts, 'percentFor'> {
@@ -92,6 +102,11 @@ export class Mount {
     return [...this.#leases.values()];
   }
 
+  /** Names of the groups of partitions. A group may outlive the lease that it is named after. */
+  get groups(): ReadonlySet<string> {
+    return this.#groups.table.groups;
+  }
+
   has(lease: HeldLease): boolean {
     return this.#leases.has(lease.id);
   }
@@ -104,7 +119,7 @@ export class Mount {
     this.#groups.hasPool = seen.ours.has(names.pool);
     for (const group of seen.ours) {
       // Left by a removal that failed.
-      if (group !== names.pool && !this.#leases.has(group)) await removeGroup(fs, group);
+      if (group !== names.pool && !this.groups.has(group)) await removeGroup(fs, group);
     }
     if (this.#leases.size === 0) {
       await this.#groups.removePool();
@@ -127,43 +142,102 @@ export class Mount {
     const answer = lend(this.#state, yields === null ? asked : { ...asked, wanted: yields.wanted });
     if (!answer.ok) return { kind: 'refused', refusal: answer.error };
     const { span, state, steps } = answer.value;
-    const group = span === null ? this.#parts.names.pool : id;
-    const made = await this.#groups.make(group);
+    if (span === null && lease.exclusive) {
+      const message = wait ?? `all CLOSIDs of LLC domain ${domain} are in use`;
+      return { kind: 'refused', refusal: { code: 'NO_CLOSID', message } };
+    }
+    const { pool } = this.#parts.names;
+    const made = await (span === null ? this.#groups.make(pool) : this.#groups.claim(lease, this.#state));
     if (made !== 'made' && made !== 'there') return { kind: 'short', of: made };
-    const failure = await this.#carryOut(state, steps);
+    const failure = await this.#create(lease, state, steps);
     if (failure !== null) {
-      if (made === 'made') await removeGroup(this.#parts.fs, group);
+      if (span === null && made === 'made') await removeGroup(this.#parts.fs, pool);
       await this.#growRoot();
       return { kind: 'failed', reason: failure };
     }
     this.#leases.set(id, lease);
     lease.ways = Math.max(ways, this.topology.minWays);
     if (span !== null) {
-      lease.join(group, group, ENFORCED);
+      const group = this.#groups.table.groupOf(id) ?? id;
+      lease.join('partition', group, group, ENFORCED);
       await this.#groups.limitRun(lease);
     } else {
       const needs = wait ?? 'all classes of service (CLOSIDs) are in use';
       const reason = sensitive ? needs : 'it gains nothing from cache of its own';
-      lease.join(group, await this.#groups.makeMonitor(id), { enforcement: 'shared', reason });
+      lease.join('pool', pool, await this.#groups.makeMonitor(id), { enforcement: 'shared', reason });
     }
-    showMasks(this.#leases, this.#state);
+    this.#showMasks();
     // Who has yielded has next to nothing of its own: it can't wait for the next round.
     if (this.#state.domains.some((each) => each.id === domain && each.partitions.some(hasYielded)))
       await this.#lendSpareOf(domain);
     return { kind: 'lent' };
   }
 
+  /** Carries out a plan that creates a partition, and gives up the claimed group if that fails. */
+  async #create({ id }: HeldLease, next: WayState, steps: readonly Step[]): Promise<string | null> {
+    const { table } = this.#groups;
+    const failure = await this.#carryOut(next, steps).catch((error: unknown) => {
+      table.delete(id);
+      throw error;
+    });
+    if (failure === null) return null;
+    table.delete(id);
+    if (!this.groups.has(id)) await removeGroup(this.#parts.fs, id);
+    return failure;
+  }
+
+  /** Adds a best-effort lease to the partition or pool slot of another one. False if there is no host. */
+  async addGuest(lease: HeldLease): Promise<boolean> {
+    const host = chooseHost(lease, this.leases);
+    if (!host?.group) return false;
+    if (host.hold === 'partition') {
+      const plan = shareAll(this.#state, lease.domain);
+      if ((await this.#carryOut(plan.state, plan.steps)) !== null) return false;
+      await this.#groups.unlimitRun(host);
+      // The group's counters no longer belong to one run.
+      host.monitor = null;
+    }
+    lease.overcommit(host);
+    lease.join(host.hold, host.group, null, {
+      enforcement: 'shared',
+      reason: 'it shares ways with other best-effort runs',
+    });
+    this.#leases.set(lease.id, lease);
+    await this.#lendSpareOf(lease.domain);
+    return true;
+  }
+
   /** May be repeated after an error. */
   async release(lease: HeldLease): Promise<void> {
     if (!this.has(lease)) return;
-    if (lease.monitor !== null) await removeGroup(this.#parts.fs, lease.monitor);
-    lease.wide = null;
-    const plan = giveBack(this.#state, lease.id);
-    const steps = plan.steps.filter(({ holder }) => holder !== lease.id);
-    await this.#carryOut(plan.state, steps, true);
+    await this.#leaveGroup(lease);
+    const [heir, ...others] = guestsOf(lease, this.leases);
+    if (heir !== undefined) {
+      this.#state = handOver(this.#state, lease.id, heir.id);
+      this.#groups.table.rename(lease.id, heir.id);
+      heir.succeed(lease);
+      for (const guest of others) guest.host = heir;
+    } else if (lease.host === null) {
+      await this.#groups.vacate(lease.id, lease.domain, this.#state.domains);
+      lease.wide = null;
+      const plan = giveBack(this.#state, lease.id);
+      const steps = plan.steps.filter(({ holder }) => holder !== lease.id);
+      await this.#carryOut(plan.state, steps, true);
+    }
     this.#leases.delete(lease.id);
     lease.leave();
     await this.#tidy();
+  }
+
+  /** A resident process outlives its lease, and must not stay in a group that other leases go on using. */
+  async #leaveGroup(lease: HeldLease): Promise<void> {
+    const { hold, group, monitor } = lease;
+    if (hold === 'pool' && monitor !== null) await removeGroup(this.#parts.fs, monitor);
+    const others = this.leases.filter((each) => each !== lease && each.group === group);
+    if (hold !== 'partition' || group === null || others.length === 0) return;
+    const own = [...lease.pids].filter((pid) => !others.some(({ pids }) => pids.has(pid)));
+    await evict(group, own, this.#parts);
+    await this.#groups.unlimitRun(lease);
   }
 
   /** Leaves nothing behind. */
@@ -186,21 +260,21 @@ export class Mount {
       const lease = this.#leases.get(id);
       passed.add(id);
       if (lease === undefined) continue;
-      if ((await this.#groups.make(id)) !== 'made') break;
+      if ((await this.#groups.claim(lease, this.#state)) !== 'made') {
+        this.#groups.table.delete(id);
+        break;
+      }
+      const group = this.#groups.table.groupOf(id) ?? id;
       // The pool is given up only after its last member has left it.
       const own = up.steps.findIndex(({ holder }) => holder === id) + 1;
-      const failure = await this.#carryOut(up.state, up.steps.slice(0, own));
-      if (failure !== null) {
-        await removeGroup(fs, id);
-        continue;
-      }
+      if ((await this.#create(lease, up.state, up.steps.slice(0, own))) !== null) continue;
       const monitor = lease.monitor;
-      const all = monitor === null || (await emptyInto(fs, monitor, id));
+      const all = monitor === null || (await emptyInto(fs, monitor, group));
       await this.#carryOut(up.state, up.steps.slice(own), true);
       if (monitor !== null) await removeGroup(fs, monitor);
       lease.trail.restart();
       const reason = 'not all of its threads could be moved into its partition';
-      lease.join(id, id, all ? ENFORCED : unenforced(reason));
+      lease.join('partition', group, group, all ? ENFORCED : unenforced(reason));
       await this.#groups.limitRun(lease);
       await this.#tidy();
     }
@@ -215,13 +289,15 @@ export class Mount {
     const domain = this.#state.domains.find((each) => each.id === id);
     if (domain === undefined) return;
     const leases = this.leases.filter((lease) => lease.domain === id);
-    const { spans, beside } = spareOf(domain, leases);
+    const { spans, beside, pool } = spareOf(domain, leases);
     const changed = leases.filter((lease) => !sameSpan(lease.wide, spans.get(lease.id) ?? null));
     // All give back first: two may change places.
+    if (changed.length > 0) await this.#groups.widenPool(this.#state, id, null);
     for (const lease of changed) await this.#setWide(lease, null);
     for (const lease of changed) await this.#widen(lease, spans.get(lease.id) ?? null);
+    await this.#groups.widenPool(this.#state, id, pool);
+    this.#showMasks();
     for (const lease of leases) lease.share(whyShared(lease, beside.get(lease.id) ?? 0));
-    showMasks(this.#leases, this.#state);
   }
 
   /** What the kernel refuses once it is not asked for again: the run has what it was promised. */
@@ -230,7 +306,7 @@ export class Mount {
       await this.#setWide(lease, wide);
     } catch (error) {
       if (isAbsent(error)) throw error;
-      lease.slowdowns = null;
+      lease.mayWiden = false;
       this.#parts.logger.warn({ err: error, group: lease.group }, 'a run gets no spare ways');
     }
   }
@@ -272,7 +348,8 @@ export class Mount {
   async #verify(lease: HeldLease, pids: readonly number[]): Promise<void> {
     const { group } = lease;
     if (group === null) return;
-    const work = () => compare(lease, group, pids, this.#state, this.#parts);
+    const work = () =>
+      compare(lease, group, pids, this.#groups.expectedMasks(lease, this.#state), this.#parts);
     if (await unlessVanished(this.#parts.fs, group, work)) return;
     await this.refresh();
     await this.#tidy();
@@ -292,12 +369,12 @@ export class Mount {
     const carried = await this.#groups.carry(before, next.domains, steps);
     if (!carried.ok && isAbsent(carried.cause)) throw carried.cause;
     if (carried.ok || anyway) this.#state = next;
-    showMasks(this.#leases, this.#state);
+    this.#showMasks();
     if (carried.ok) return null;
     const { cause, broken } = carried;
     this.#parts.logger.warn({ err: cause, broken }, 'cache masks could not be rewritten');
     for (const lease of this.leases) {
-      if (broken.includes(lease.hold === 'partition' ? lease.id : null))
+      if (broken.includes(lease.hold === 'partition' ? (lease.host ?? lease).id : null))
         lease.become(unenforced(`its mask could not be put back: ${messageOf(cause)}`));
     }
     return messageOf(cause);
@@ -305,6 +382,15 @@ export class Mount {
 
   /** Before others are lent them, or anybody is moved. */
   async #takeBackSpare({ domains }: WayState, steps: readonly Step[]): Promise<void> {
+    for (const [id, wide] of this.#groups.widePools) {
+      const isTaken = domains.every(
+        (each) => each.id !== id || intersect(each.foreignMask, spanMask(wide)) !== 0,
+      );
+      if (isTaken || steps.some(({ domain }) => domain === id)) {
+        const online = this.#state.domains.filter((each) => domains.some((next) => next.id === each.id));
+        await this.#groups.widenPool({ ...this.#state, domains: online }, id, null);
+      }
+    }
     for (const lease of this.leases) {
       const { id, wide } = lease;
       if (wide === null) continue;
@@ -315,14 +401,15 @@ export class Mount {
 
   async #dropVanished(ours: ReadonlySet<string>): Promise<void> {
     for (const lease of this.leases) {
-      const { group } = lease;
+      const { group, hold } = lease;
       if (group === null || ours.has(group)) continue;
       this.#leases.delete(lease.id);
+      this.#groups.table.delete(lease.id);
       lease.lose(`another program removed ${group}`);
       this.#parts.logger.warn({ group, runId: lease.runId }, 'a group was removed by another program');
       const plan = giveBack(this.#state, lease.id);
       // A pool that is gone loses all its members here, one after the other.
-      const steps = group === lease.id ? plan.steps.filter(({ holder }) => holder !== lease.id) : [];
+      const steps = hold === 'partition' ? plan.steps.filter(({ holder }) => holder !== lease.id) : [];
       await this.#carryOut(plan.state, steps, true);
     }
   }
@@ -330,13 +417,13 @@ export class Mount {
   async #giveWay(seen: Survey): Promise<void> {
     const plan = rebase(this.#state, openState(seen, this.#parts, this.#root));
     await this.#carryOut(plan.state, plan.steps, true);
-    for (const id of plan.lost) {
-      const lease = this.#leases.get(id);
-      this.#leases.delete(id);
-      if (lease?.monitor) await removeGroup(this.#parts.fs, lease.monitor);
-      const isThere = plan.state.domains.some((domain) => domain.id === lease?.domain);
+    for (const lease of this.leases.filter((each) => plan.lost.includes((each.host ?? each).id))) {
+      this.#leases.delete(lease.id);
+      this.#groups.table.delete(lease.id);
+      if (lease.hold === 'pool' || this.groups.has(lease.group ?? '')) await this.#leaveGroup(lease);
+      const isThere = plan.state.domains.some((domain) => domain.id === lease.domain);
       const taken = 'another program took its ways, and there are no others';
-      lease?.lose(isThere ? taken : `all CPUs of LLC domain ${lease.domain} are offline`);
+      lease.lose(isThere ? taken : `all CPUs of LLC domain ${lease.domain} are offline`);
     }
     if (plan.lost.length > 0) await this.#tidy();
   }
@@ -345,7 +432,11 @@ export class Mount {
   async #tidy(): Promise<void> {
     if (this.#state.domains.every(({ members }) => members.length === 0)) await this.#groups.removePool();
     await this.#growRoot();
-    showMasks(this.#leases, this.#state);
+    this.#showMasks();
+  }
+
+  #showMasks(): void {
+    showMasks(this.#leases, this.#state, this.#groups.widePools);
   }
 
   async #growRoot(): Promise<void> {

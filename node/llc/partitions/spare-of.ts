@@ -2,11 +2,13 @@
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import type { Demand } from '../../../predictor/sharing/divide-ways.ts';
-import { type Span, spanMask } from '../allocation/spans.ts';
+import { freeMask } from '../allocation/domain.ts';
+import { overlap, type Span, spanMask, spansOf } from '../allocation/spans.ts';
 import { type Slowdowns, spareSpans } from '../allocation/spare.ts';
 import type { DomainState } from '../allocation/types.ts';
 import { sharedSpans } from '../allocation/yielding.ts';
-import { unite } from '../masks.ts';
+import { MASK_BITS } from '../geometry.ts';
+import { popCount, unite, without } from '../masks.ts';
 import type { HeldLease } from './held-lease.ts';
 
 export interface Spare {
@@ -14,16 +16,30 @@ export interface Spare {
   readonly spans: ReadonlyMap<string, Span>;
   /** How many others fill the same ways. */
   readonly beside: ReadonlyMap<string, number>;
+  /** An overfull pool together with the idle ways beside it; null if the pool keeps its size. */
+  readonly pool: Span | null;
 }
+
+/** Assumed for a function without a curve: moderately sensitive, so that it is never confined as a streaming run. */
+const UNKNOWN_CURVE: Slowdowns = Array.from({ length: MASK_BITS }, (_, i) => 1 + 0.3 / Math.sqrt(i + 1));
+
+/** The slowdown with one way. */
+export const sensitivityOf = ({ slowdowns }: HeldLease): number =>
+  Math.max(1, (slowdowns ?? UNKNOWN_CURVE)[0] ?? 1);
 
 /** First those who have yielded divide what there is; what is left is for those beside it. */
 export function spareOf(domain: DomainState, leases: readonly HeldLease[]): Spare {
   const demands = new Map<string, Demand>();
   const slowdowns = new Map<string, Slowdowns>();
-  for (const lease of leases) {
-    if (lease.slowdowns === null || lease.released) continue;
-    slowdowns.set(lease.id, lease.slowdowns);
-    if (lease.yields !== null) demands.set(lease.id, demandOf(lease.slowdowns, lease.yields));
+  const active = leases.filter(({ released }) => !released);
+  const occupants = Map.groupBy(active, (lease) => (lease.host ?? lease).id);
+  for (const [id, all] of occupants) {
+    // One mask serves a host and its guests, so the most sensitive of them decides.
+    const lease = all.reduce((a, b) => (sensitivityOf(b) > sensitivityOf(a) ? b : a));
+    if (all.some(({ mayWiden }) => !mayWiden)) continue;
+    if (lease.slowdowns !== null) slowdowns.set(id, lease.slowdowns);
+    const curve = lease.slowdowns ?? UNKNOWN_CURVE.slice(0, domain.ways);
+    if (lease.yields !== null) demands.set(id, demandOf(curve, lease.yields));
   }
   const shared = sharedSpans(domain, demands);
   for (const id of shared.keys()) slowdowns.delete(id);
@@ -33,11 +49,20 @@ export function spareOf(domain: DomainState, leases: readonly HeldLease[]): Spar
   );
   const spans = new Map(spareSpans({ ...domain, foreignMask: taken }, slowdowns));
   const beside = new Map<string, number>();
-  for (const [id, { span, members }] of shared) {
-    spans.set(id, span);
-    beside.set(id, members.length - 1);
+  for (const [id, { span }] of shared) spans.set(id, span);
+  for (const [id, all] of occupants) {
+    const together = (shared.get(id)?.members ?? [id]).flatMap((member) => occupants.get(member) ?? []);
+    for (const lease of all) beside.set(lease.id, together.length - 1);
   }
-  return { spans, beside };
+  const isOverfull = active.some(({ host, sensitive }) => host !== null && !sensitive);
+  return { spans, beside, pool: isOverfull ? widePool(domain, [...spans.values()]) : null };
+}
+
+function widePool(domain: DomainState, taken: readonly Span[]): Span | null {
+  const { pool } = domain;
+  if (pool === null) return null;
+  const idle = taken.reduce((mask, span) => without(mask, spanMask(span)), freeMask(domain));
+  return spansOf(unite(idle, spanMask(pool))).find((span) => overlap(span, pool)) ?? null;
 }
 
 const demandOf = (slowdown: Slowdowns, { waiting }: { readonly waiting: number }): Demand => ({
@@ -47,8 +72,8 @@ const demandOf = (slowdown: Slowdowns, { waiting }: { readonly waiting: number }
 });
 
 /** As a reason of its standing; null: it has its ways alone. */
-export function whyShared({ wide, yields }: HeldLease, others: number): string | null {
-  if (wide === null || yields === null || others === 0) return null;
+export function whyShared({ mask, yields }: HeldLease, others: number): string | null {
+  if (mask === null || yields === null || others === 0) return null;
   const runs = others === 1 ? 'another run' : `${others} other runs`;
-  return `there are too few ways for all: it shares ${wide.count} with ${runs}`;
+  return `there are too few ways for all: it shares ${popCount(mask)} with ${runs}`;
 }

@@ -55,6 +55,22 @@ export async function moveProcess(
   return strays;
 }
 
+/** Returns the surviving threads of these processes and their descendants from a group to the root group. */
+export async function evict(
+  group: string,
+  pids: readonly number[],
+  { fs, threadsOf, listFamilies }: { fs: ResctrlFs; threadsOf: ThreadsOf; listFamilies: ListFamilies },
+): Promise<void> {
+  const threads = async (of: readonly number[]) => (await Promise.all(of.map(threadsOf))).flat();
+  if ((await threads(pids)).length === 0) return;
+  for (let round = 0; round < MAX_ROUNDS; round++) {
+    const inside = await readTasks(fs, group);
+    const left = (await threads(pids.flatMap(await listFamilies()))).filter((tid) => inside.has(tid));
+    if (left.length === 0) return;
+    for (const tid of left) await moveThread(fs, '', tid);
+  }
+}
+
 /** Moves everybody in a group to another one. False when it did not empty. */
 export async function emptyInto(fs: ResctrlFs, from: string, to: string): Promise<boolean> {
   for (let round = 0; round < MAX_ROUNDS; round++) {

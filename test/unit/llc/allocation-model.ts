@@ -47,7 +47,7 @@ export function checkState(
       seen.add(id);
       assert.equal(wanted.get(id)?.domain, domain.id, `domain of ${id}`);
     }
-    groups += domain.partitions.length;
+    groups = Math.max(groups, domain.partitions.length);
   }
   assert.deepEqual([...seen].sort(), [...wanted.keys()].sort(), 'nothing is lost');
   if (state.domains.some(({ pool }) => pool !== null)) groups++;

@@ -123,7 +123,7 @@ function play(
     checkSteps(state, next, steps);
     state = next;
     // Other programs may take CLOSIDs that are in use; then there are only fewer to lend.
-    if (partitionsLeft(state) >= 0) checkState(state, wanted);
+    if (state.domains.every(({ id }) => partitionsLeft(state, id) >= 0)) checkState(state, wanted);
   };
   for (const [index, action] of actions.entries()) {
     if (action.kind === 'lend') {
@@ -186,7 +186,7 @@ describe('way allocation', () => {
         play(shape, actions, (before, request, after) => {
           const domain = before.domains[0];
           if (domain === undefined || request.domain !== 0 || !request.sensitive || request.wait) return;
-          if (partitionsLeft(before) <= 0) return;
+          if (partitionsLeft(before, 0) <= 0) return;
           const then = after?.domains[0];
           const cost = then === undefined ? null : movedWays(domain, then);
           if (then === undefined) refused++;
@@ -200,7 +200,8 @@ describe('way allocation', () => {
           }
         });
       }),
-      { numRuns: cases(500) },
+      // Fewer cases do not reliably reach the counts below.
+      { numRuns: 500 },
     );
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);
   });
@@ -209,8 +210,7 @@ describe('way allocation', () => {
     fc.assert(
       fc.property(shapes(16, false), scripts(lends(4)), (shape, actions) => {
         const last = play({ ...shape, closids: 4 }, [...actions, { kind: 'give', which: 0 }]);
-        if (partitionsLeft(last) <= 0) return;
-        for (const domain of last.domains) {
+        for (const domain of last.domains.filter(({ id }) => partitionsLeft(last, id) > 0)) {
           const room = Math.max(0, ...spansOf(freeMask(domain)).map(({ count }) => count));
           for (const member of domain.members.filter((each) => each.waiting)) {
             assert.ok(member.ways > room, `${member.id} waits for ${member.ways} ways with ${room} free`);

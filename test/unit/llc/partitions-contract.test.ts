@@ -129,7 +129,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       for (const domain of [here, there]) assert.deepEqual([domain?.ways, domain?.wayBytes], [12, 1024 ** 2]);
     });
 
-    check('have four runs that gain nothing share a way, and sixteen a domain', async (partitions) => {
+    check('have four runs that gain nothing share a way, and any number four ways', async (partitions) => {
       const leases: Lease[] = [];
       const free: number[] = [];
       for (let run = 0; run < 16; run++) {
@@ -137,8 +137,8 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
         free.push(freeWaysOf(partitions, 0));
       }
       assert.deepEqual(free, [9, 9, 9, 9, 8, 8, 8, 8, 7, 7, 7, 7, 6, 6, 6, 6]);
-      const more = await partitions.acquire({ ...request, runId: 'more', ways: 1, sensitive: false });
-      assert.equal(more.ok ? null : more.error.code, 'FULL');
+      leases.push(await lend(partitions, { runId: 'more', ways: 1, sensitive: false }));
+      assert.equal(freeWaysOf(partitions, 0), 6);
       for (const lease of leases) await partitions.release(lease);
       assert.equal(freeWaysOf(partitions, 0), 10);
     });
@@ -420,7 +420,8 @@ async function agree(rig: Rig, node: Partitions, held: readonly Lease[]): Promis
   const theirs = (await rig.groups()).includes('theirs') ? await rig.mask('theirs') : 0;
   const taken = new Map<number, number>();
   for (const lease of held) {
-    assert.equal(lease.group === null, lease.enforcement === 'unenforced', `${lease.reason}`);
+    // A best-effort lease without a group may share the reserve.
+    assert.notEqual(lease.enforcement, lease.group === null ? 'enforced' : 'unenforced', `${lease.reason}`);
     if (lease.group === null) continue;
     assert.equal(await rig.mask(lease.group, lease.domain), lease.mask, 'mask');
     if (lease.enforcement !== 'enforced') continue;

@@ -187,7 +187,7 @@ describe('the pool', () => {
     await using rig = new Rig({ machine: { closids: 4 } });
     const node = await rig.node();
     const a = await take(rig, node);
-    await take(rig, node, { domain: 8 });
+    await take(rig, node);
     const waits = await take(rig, node, { ways: 3 });
     const other = await take(rig, node, { sensitive: false });
     assert.deepEqual([waits.enforcement, other.enforcement], ['shared', 'shared']);

@@ -198,6 +198,7 @@ describe('runs for which there are too few ways', () => {
     assert.equal((await ask(yields(8), 'b')).ok, true);
     assert.deepEqual([first.value.ways, freeWaysOf(node, 0)], [1, 8]);
     assert.equal((await ask({ ways: 8 }, 'c')).ok, true);
-    assert.equal((await ask(yields(1), 'd')).ok, false, 'each keeps one');
+    assert.equal((await ask(yields(1), 'd')).ok, true, 'best-effort runs are never refused');
+    assert.equal((await ask({ ways: 1 }, 'e')).ok, false);
   });
 });

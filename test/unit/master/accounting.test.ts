@@ -97,10 +97,8 @@ for (const [name, make] of NODES) {
             if (placed === null && ways > view.ways) continue;
             const told = `${JSON.stringify(request)} with ${JSON.stringify(view)}`;
             assert.ok(answer.ok || placed === null, `overbooked: ${told}`);
-            // Where a run is lent two ways at least, a single way is not told to be free; a pool could still grow by
-            // it.
-            const mayWaste = !sensitive && minCbmBits > 1;
-            assert.ok(placed !== null || !answer.ok || mayWaste, `wasted: ${told}`);
+            // A node accepts every best-effort run, if necessary without ways of its own.
+            assert.ok(placed !== null || !answer.ok || !sensitive, `wasted: ${told}`);
             if (answer.ok && placed === null) await partitions.release(answer.value);
             if (placed === null) continue;
             if (!answer.ok) continue;
@@ -140,10 +138,7 @@ test('sixteen runs that gain nothing share four ways, as the master counts', asy
     assert.equal(look()[0]?.freeWays, 10 - Math.ceil((run + 1) / 4));
   }
   assert.equal(place(demand, look()), null, 'the pool is full');
-  assert.equal(
-    (await node.acquire({ ways: 1, sensitive: false, runId: 'x', attempt: 1, domain: 0 })).ok,
-    false,
-  );
+  assert.ok((await node.acquire({ ways: 1, sensitive: false, runId: 'x', attempt: 1, domain: 0 })).ok);
   assert.equal(place(specOf({ ways: 6 }), look())?.ways, 6, 'the other ways are lent');
 });
 

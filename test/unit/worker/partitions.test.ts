@@ -37,7 +37,7 @@ class NotedPartitions extends UnenforcedPartitions {
     const answer = await super.acquire(request);
     if (!answer.ok) return answer;
     const lease = HeldLease.of(answer.value);
-    lease.join('a-group', null, unenforced('noted'));
+    lease.join('partition', 'a-group', null, unenforced('noted'));
     lease.bandwidthPercent = lease.neededBandwidth;
     this.asked = request.slowdowns;
     Object.defineProperty(lease, 'usualWays', { value: 7 });

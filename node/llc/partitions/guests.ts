@@ -1,0 +1,37 @@
+/**
+ * Best-effort leases beyond the ways and CLOSIDs of a domain. A guest runs in the partition or pool slot of a host and
+ * counts for no ways. When the host ends, a guest takes its place, so no thread ever has to move. Pure.
+ */
+import { partitionsLeft } from '../allocation/allocator.ts';
+import type { WayState } from '../allocation/types.ts';
+import { bestEffortPartitions } from '../allocation/yielding.ts';
+import type { HeldLease } from './held-lease.ts';
+import { sensitivityOf } from './spare-of.ts';
+
+export const guestsOf = (host: HeldLease, leases: readonly HeldLease[]): HeldLease[] =>
+  leases.filter((lease) => lease.host === host);
+
+/** Whether a best-effort lease must share although ways may be free, to leave CLOSIDs and ways for guarantees. */
+export function mustShare(lease: HeldLease, leases: readonly HeldLease[], state: WayState): boolean {
+  if (lease.yields === null || !lease.sensitive) return false;
+  const peers = peersOf(lease, leases);
+  if (peers.length >= bestEffortPartitions(state.closids - 1)) return true;
+  return partitionsLeft(state, lease.domain) <= 0 && peers.some(({ hold }) => hold === 'partition');
+}
+
+/** Returns the host that uses the cache most like the lease, so that streaming runs share a mask with each other. */
+export function chooseHost(lease: HeldLease, leases: readonly HeldLease[]): HeldLease | undefined {
+  const distance = (host: HeldLease): number =>
+    Math.abs(Math.log(sensitivityOf(host) / sensitivityOf(lease))) +
+    Math.abs((host.yields?.waiting ?? 0) - (lease.yields?.waiting ?? 0));
+  return peersOf(lease, leases)
+    .filter(({ hold, sensitive }) => hold === 'partition' || !sensitive)
+    .map((host) => ({ host, distance: distance(host), guests: guestsOf(host, leases).length }))
+    .sort((a, b) => a.distance - b.distance || a.guests - b.guests)[0]?.host;
+}
+
+const peersOf = ({ domain, sensitive }: HeldLease, leases: readonly HeldLease[]): HeldLease[] =>
+  leases.filter(
+    (each) =>
+      each.domain === domain && each.sensitive === sensitive && each.isBestEffort && each.host === null,
+  );
