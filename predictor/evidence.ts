@@ -17,8 +17,6 @@ export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reus
   readonly wayBytes: number;
   readonly cpuModel: string;
   readonly measuredAtMs: number;
-  /** Present if only a handler call was measured, whose time is not comparable with that of a run. */
-  readonly calls?: number;
   readonly points: MeasuredCurve['points'];
   /** With more ways than its cache has. */
   readonly beyond?: MeasuredCurve['points'];
