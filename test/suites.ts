@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, '..');
 const RULES: readonly (readonly [pattern: string, suite: string | null])[] = [
   // `test:install` and `test:upgrade` run these.
   ['{install/routes,compat/full-stop-upgrade}', null],
-  ['{unit/without-launcher,simulation/cluster,long/training}', 'slow'],
+  ['{unit/without-launcher,simulation/cluster,long/{training,gossip}}', 'slow'],
   ['{unit/*,simulation/*,cluster/three-nodes}', 'quick'],
   ['long/{python-builds,valgrind}', 'toolchains'],
   ['long/*', 'tools'],

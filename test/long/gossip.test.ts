@@ -8,12 +8,12 @@ import type { Libp2p } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
-import { capacityTopic, MAX_MESSAGE_BYTES } from '../../../protocols/gossip/index.ts';
-import { CapacityNotice, type ClusterDigest } from '../../../protocols/schema/capacity.ts';
-import { encode } from '../../../protocols/wire/codec.ts';
-import { domainOf } from '../../builders/nouns.ts';
-import { eventually } from '../../support/eventually.ts';
-import { Fleet, type Node, notice } from './fleet.ts';
+import { capacityTopic, MAX_MESSAGE_BYTES } from '../../protocols/gossip/index.ts';
+import { CapacityNotice, type ClusterDigest } from '../../protocols/schema/capacity.ts';
+import { encode } from '../../protocols/wire/codec.ts';
+import { domainOf } from '../builders/nouns.ts';
+import { eventually } from '../support/eventually.ts';
+import { Fleet, type Node, notice } from '../unit/mesh/fleet.ts';
 
 /** Publishes until each of `to` has heard: a neighbourhood forms a moment after the connection. */
 async function heard(from: Node, to: readonly Node[], sequence: number) {
@@ -24,7 +24,8 @@ async function heard(from: Node, to: readonly Node[], sequence: number) {
         recorder.notices.some(({ node, sequence: at }) => node === from.mesh.id && at >= sequence),
       ),
     );
-    const late = AbortSignal.timeout(500);
+    // Backs off: on a busy machine, repeated notices would delay the first one further.
+    const late = AbortSignal.timeout(500 * 2 ** Math.min(round, 3));
     const timeout = new Promise<'late'>((resolve) => late.addEventListener('abort', () => resolve('late')));
     if ((await Promise.race([Promise.all(all), timeout])) !== 'late') return;
   }
