@@ -57,6 +57,8 @@ const LEAST_WEIGHT = 1 / 8;
 const LEAST_CACHE_WEIGHT_UNHELD = 1 / 2;
 /** Runs of a size that took as long as before show that a change elsewhere isn't one of theirs. */
 const UNCHANGED_RUNS = 3;
+/** A run's time includes the round trip to the runtime, which would make a shorter call look as if it had changed. */
+const MIN_COMPARED_CALL_SECONDS = 0.05;
 
 /** The instrument whose seconds are the same as those of runs. */
 const instrumentOf = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
@@ -135,13 +137,13 @@ function changeSince(
     .filter(
       (each) =>
         each.profiler === instrumentOf(held) &&
-        each.calls === undefined &&
         each.wayBytes === llc.wayBytes &&
         each.cpuModel === llc.cpuModel,
     )
     .toSorted((a, b) => b.measuredAtMs - a.measuredAtMs || compare(a, b))[0];
   const point = profile?.points.find((each) => each.ways === ways);
   if (profile === undefined || point === undefined) return null;
+  if (profile.calls !== undefined && Math.min(...point.seconds) < MIN_COMPARED_CALL_SECONDS) return null;
   const since = times.filter(({ atMs }) => atMs > profile.measuredAtMs);
   return changeOf({ ways, held, times: since }, point.seconds);
 }

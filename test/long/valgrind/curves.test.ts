@@ -1,4 +1,5 @@
 /** Curves of real programs in valgrind's simulated cache of 16 ways of 128 KiB. */
+
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import { promisify } from 'node:util';
 import { CachegrindProfiler } from '../../../node/worker/profilers/cachegrind.ts';
 import { nextWays } from '../../../predictor/adaptive-ways.ts';
 import type { Measurement } from '../../../protocols/schema/run.ts';
+import type { Measure } from '../../../protocols/schema/task.ts';
 import { compile, missingTools, PROGRAMS } from '../../support/c-programs.ts';
 
 const WAYS = 16;
@@ -25,10 +27,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
   });
   after(() => rm(folder, { recursive: true }));
 
-  async function measure(command: readonly [string, ...string[]], ways: number): Promise<Measurement> {
+  async function measure(
+    command: readonly [string, ...string[]],
+    ways: number,
+    changes: Partial<Measure> = {},
+  ): Promise<Measurement> {
     const directory = join(folder, `run-${String(++count).padStart(4, '0')}`);
     execFileSync('mkdir', [directory]);
-    const instrument = profiler.instrument({ profiler: 'cachegrind', ways, wayBytes: WAY_BYTES });
+    const instrument = profiler.instrument({ profiler: 'cachegrind', ways, wayBytes: WAY_BYTES, ...changes });
     const [program, ...args] = await instrument.wrap(command, directory, null);
     const { stderr } = await run(program, args, { cwd: directory });
     assert.equal(stderr, '', 'standard error stays the program’s');
@@ -90,6 +96,15 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     t.diagnostic(shown(slowdown));
     assert.deepEqual([...slowdown.keys()], [1, 16]);
     assert.ok((slowdown.get(1) ?? 9) < 1.02);
+  });
+
+  test('ways of any size and a non-inclusive L2 add up', async () => {
+    const sweep = (inclusive: boolean) =>
+      measure([compile(PROGRAMS.sweep, folder), '700'], 3, {
+        wayBytes: 176 * 1024,
+        hierarchy: { l2Bytes: 256 * 1024, inclusive },
+      });
+    assert.ok((await sweep(true)).seconds > 2 * (await sweep(false)).seconds);
   });
 
   test('the same numbers twice, and all of them', async () => {

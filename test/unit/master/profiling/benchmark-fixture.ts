@@ -36,6 +36,7 @@ export const CACHEGRIND = ['cachegrind', 'wallclock'];
 export interface Ending {
   readonly state?: RunState;
   readonly seconds?: number;
+  readonly calls?: number;
   readonly error?: string;
   readonly enforcement?: RunResult['enforcement'];
   readonly processes?: ProcessCensus;
@@ -163,7 +164,13 @@ export class Bench {
     const counts = llMisses === undefined ? null : { cycles: 1, iRefs: 1, l1Misses: 1, llMisses };
     const read =
       run.spec.measure && state === 'succeeded'
-        ? { seconds, counts, processes, ...(curve && { curve }) }
+        ? {
+            seconds,
+            counts,
+            processes,
+            ...(curve && { curve }),
+            ...(ending.calls && { calls: ending.calls }),
+          }
         : null;
     const counter = bandwidth === undefined ? null : { last: 1, peak: 2 * bandwidth, mean: bandwidth };
     const cacheUse = {
