@@ -158,7 +158,7 @@ export class ApiClient {
     for (let waits = 0; ; waits += 1) {
       const response = await this.#send(method, path, asked);
       const status = response.statusCode ?? 0;
-      if (status >= 200 && status < 300) {
+      if ((status >= 200 && status < 300) || (asked as AnyRequest | undefined)?.accepts?.includes(status)) {
         this.#lookAtAge(Number(response.headers.age ?? 0));
         return response;
       }

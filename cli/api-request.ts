@@ -16,6 +16,8 @@ export interface AnyRequest {
   /** Sent as JSON where it isn't encoded yet. */
   readonly body?: unknown;
   readonly headers?: Headers;
+  /** Error statuses that are returned like a success, for the caller to read. */
+  readonly accepts?: readonly number[];
   /** Aborted, it hangs up. */
   readonly signal?: AbortSignal;
 }
@@ -24,7 +26,7 @@ type BodyOf<O> = O extends { requestBody: { content: infer C } }
   ? { readonly body: C[keyof C] | Encoded }
   : { readonly body?: undefined };
 type RequestOf<O> = O extends { parameters: infer Q }
-  ? Omit<Q, 'header'> & BodyOf<O> & Pick<AnyRequest, 'headers' | 'signal'>
+  ? Omit<Q, 'header'> & BodyOf<O> & Pick<AnyRequest, 'headers' | 'signal' | 'accepts'>
   : never;
 type RequestFor<M extends Method, P extends keyof Paths> =
   Paths[P] extends Record<M, infer O> ? RequestOf<O> : never;

@@ -5,9 +5,13 @@ import { MAX_PARAMETERS_BYTES } from '../protocols/schema/fields.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
 /** The JSON text as it was written. @param label names the argument in errors */
-export async function readEvent(label: string, written: string): Promise<string> {
+export async function readEvent(
+  label: string,
+  written: string,
+  maxBytes = MAX_PARAMETERS_BYTES,
+): Promise<string> {
   const path = written.startsWith('@') ? written.slice(1) : null;
-  const text = readJson(path === null ? Buffer.from(written) : await readBounded(label, path));
+  const text = readJson(path === null ? Buffer.from(written) : await readBounded(label, path, maxBytes));
   if (text.ok) return text.value.text;
   const hint = jsonMistake(written);
   const problem =
@@ -17,7 +21,7 @@ export async function readEvent(label: string, written: string): Promise<string>
   throw new CliError(EXIT.USAGE, `${label}: ${problem}`);
 }
 
-async function readBounded(label: string, path: string): Promise<Buffer> {
+async function readBounded(label: string, path: string, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   try {
@@ -25,10 +29,8 @@ async function readBounded(label: string, path: string): Promise<Buffer> {
       chunks.push(chunk);
       size += chunk.length;
       // UTF-16 takes twice the bytes. The node applies the exact limit.
-      if (size > 2 * MAX_PARAMETERS_BYTES)
-        throw new Error(
-          `an event is limited to ${MAX_PARAMETERS_BYTES / 1024} KiB; pass larger data with --input`,
-        );
+      if (size > 2 * maxBytes)
+        throw new Error(`an event is limited to ${maxBytes / 1024} KiB; pass larger data with --input`);
     }
   } catch (cause) {
     throw CliError.because(EXIT.USAGE, `${label}: ${path} cannot be used`, cause);

@@ -33,6 +33,9 @@ export const withSettingsOptions = (command: Command): Command =>
     .option('--network', 'give it network access, on nodes that allow it')
     .option('--no-network', 'deny it network access on all nodes');
 
+export const durationOrZero = (flag: string, text: string): number =>
+  /^0(m?s)?$/.test(text) ? 0 : durationSeconds(flag, text);
+
 export const settingsOf = (
   flags: SettingsFlags,
 ): Pick<DeployRequest, keyof SettingsFields | 'environment'> => ({
@@ -42,11 +45,11 @@ export const settingsOf = (
   inputs: flags.acceptInput?.map((path) => runPath('--accept-input', path)),
   outputs: flags.output?.map((path) => runPath('--output', path)),
   time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
-  grace_seconds: /^0(m?s)?$/.test(flags.grace ?? '') ? 0 : flagOf('--grace', flags.grace, durationSeconds),
+  grace_seconds: flagOf('--grace', flags.grace, durationOrZero),
   network: flags.network,
 });
 
-export function describeFunction({ deployment, settings = {} }: Task): readonly Pair[] {
+export function describeFunction({ deployment, scaling, settings = {} }: Task): readonly Pair[] {
   const handler = deployment?.handler ?? undefined;
   const seconds = (value: number | undefined): string | undefined =>
     value === undefined ? undefined : `${value} s`;
@@ -61,6 +64,9 @@ export function describeFunction({ deployment, settings = {} }: Task): readonly 
     ['outputs', settings.outputs?.join(', ')],
     ['time limit', seconds(settings.time_limit_seconds)],
     ['grace period', seconds(settings.grace_seconds)],
+    ['instances', scaling && `${scaling.min_instances} to ${scaling.max_instances}`],
+    ['concurrency', scaling?.concurrency?.toString()],
+    ['idle timeout', seconds(scaling?.idle_timeout_seconds)],
     ['network', settings.network?.toString()],
   ];
   return pairs.flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));

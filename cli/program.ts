@@ -22,6 +22,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Register>>> = {
   capacity: async () => (await import('./commands/capacity.ts')).registerCapacity,
   deploy: async () => (await import('./commands/deploy.ts')).registerDeploy,
   invoke: async () => (await import('./commands/invoke.ts')).registerInvoke,
+  stats: async () => (await import('./commands/stats.ts')).registerStats,
   files: async () => (await import('./commands/files.ts')).registerFiles,
   task: async () => (await import('./commands/task.ts')).registerTask,
   benchmark: async () => (await import('./commands/benchmark.ts')).registerBenchmark,

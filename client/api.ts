@@ -373,6 +373,14 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
+  /** Instances that stay resident without calls. */
+  min_instances?: number | undefined;
+  /** Limit on resident instances. */
+  max_instances?: number | undefined;
+  /** Simultaneous calls per instance. */
+  concurrency?: number | undefined;
+  /** Time without calls until an instance stops. */
+  idle_timeout_seconds?: number | undefined;
   /** Environment variables. Anyone who can read the function can see them. */
   environment?: { [key: string]: string } | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
@@ -447,6 +455,16 @@ export type Deployment = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+  } | undefined;
+  scaling?: {
+    /** Instances that stay resident without calls. */
+    min_instances?: number | undefined;
+    /** Limit on resident instances. */
+    max_instances?: number | undefined;
+    /** Simultaneous calls per instance. */
+    concurrency?: number | undefined;
+    /** Time without calls until an instance stops. */
+    idle_timeout_seconds?: number | undefined;
   } | undefined;
   /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
   version: number;
@@ -810,6 +828,74 @@ export type Explanation = {
 
 export type FunctionEvent = unknown;
 
+export type FunctionLog = {
+  /** Oldest first. */
+  entries: Array<{
+    at: string;
+    /** Function version. */
+    version: number;
+    request_id: string | null;
+    /** `error` is the reason why a call failed. */
+    stream: "stdout" | "stderr" | "error";
+    text: string;
+    /** Node name. */
+    node: string;
+  }>;
+  /** Pass this as `cursor` to get only newer entries. */
+  cursor: string;
+  /** Members that did not respond. Their data is missing. */
+  unreachable: Array<string>;
+};
+
+export type FunctionStats = {
+  total: {
+    /** Calls that reached an instance. */
+    calls: number;
+    /** Calls that reached an instance and failed. */
+    errors: number;
+    /** Calls that were refused before they started. */
+    rejected: number;
+    /** Calls that were the first of their process. */
+    cold_starts: number;
+    p50_ms: number | null;
+    p95_ms: number | null;
+    p99_ms: number | null;
+  };
+  /** Intervals of 10 s that had calls, oldest first. */
+  intervals: Array<{
+    at: string;
+    /** Calls that reached an instance. */
+    calls: number;
+    /** Calls that reached an instance and failed. */
+    errors: number;
+    /** Calls that were refused before they started. */
+    rejected: number;
+    /** Calls that were the first of their process. */
+    cold_starts: number;
+    p50_ms: number | null;
+    p95_ms: number | null;
+    p99_ms: number | null;
+  }>;
+  instances: Array<{
+    id: string;
+    /** Function version. */
+    version: number;
+    /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
+    state: "active" | "releasing" | "idle" | "draining";
+    /** Node name. */
+    node: string;
+    /** LLC domain. */
+    domain: number;
+    /** Allocated ways. They are enforced only on a node with resctrl. */
+    ways: number;
+    /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
+    mode: "INOP" | "BENCHMARKED" | "ASSISTED";
+    created_at: string;
+  }>;
+  /** Members that did not respond. Their data is missing. */
+  unreachable: Array<string>;
+};
+
 export type Generosity = {
   /** How much cache a run is granted beyond what it needs. */
   generosity: number;
@@ -869,6 +955,8 @@ export type InvokeFailure = {
   /** For programs; none changes its meaning. */
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
   run_id?: string | undefined;
+  request_id?: string | undefined;
+  failure?: "exception" | "init" | "timeout" | "crash" | "memory" | "limit" | "protocol" | undefined;
   /** The exception that a handler raised. */
   exception?: {
     /** Exception class. */
@@ -1793,6 +1881,16 @@ export type Task = {
     /** Whether the function has network access. */
     network?: boolean | undefined;
   } | undefined;
+  scaling?: {
+    /** Instances that stay resident without calls. */
+    min_instances?: number | undefined;
+    /** Limit on resident instances. */
+    max_instances?: number | undefined;
+    /** Simultaneous calls per instance. */
+    concurrency?: number | undefined;
+    /** Time without calls until an instance stops. */
+    idle_timeout_seconds?: number | undefined;
+  } | undefined;
   /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
   version: number;
 };
@@ -1858,6 +1956,16 @@ export type TaskDetail = {
     /** Whether the function has network access. */
     network?: boolean | undefined;
   } | undefined;
+  scaling?: {
+    /** Instances that stay resident without calls. */
+    min_instances?: number | undefined;
+    /** Limit on resident instances. */
+    max_instances?: number | undefined;
+    /** Simultaneous calls per instance. */
+    concurrency?: number | undefined;
+    /** Time without calls until an instance stops. */
+    idle_timeout_seconds?: number | undefined;
+  } | undefined;
   /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
   version: number;
   profiles: Array<Profile>;
@@ -1910,6 +2018,10 @@ export type Tenant = {
   stored_bytes: number;
   /** Since there are tenants. */
   ended_runs: number;
+  /** Direct invocations. Absent before the first. */
+  calls?: number | undefined;
+  /** Handler time of direct invocations. */
+  call_seconds?: number | undefined;
   /** That those had, ways times seconds. */
   way_seconds: number;
   /** On this day of UTC, with what is held now. */
@@ -2469,7 +2581,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/invoke": {
-    /** Invoke a handler. Calls the handler with the body as its event, as a durable run, and responds with its return value. With `Prefer: respond-async, wait=SECONDS`, a slow call returns 202 and the run id. Use POST /submit for input files, retries and plain programs. */
+    /** Invoke a handler. Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs. */
     post: {
       parameters: {
         path: {
@@ -2477,6 +2589,10 @@ export type Paths = {
           name: string;
         };
         query?: {
+          /** Execute the call as a durable run. */
+          durable?: boolean | undefined;
+          /** Return the header fsched-log-tail with a direct call. */
+          logs?: boolean | undefined;
           /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
           max_slowdown?: number | undefined;
           /** Seconds after which the program is killed; default: the function's limit, else the node's. */
@@ -2506,6 +2622,48 @@ export type Paths = {
         422: {
           content: {
             "application/json": InvokeFailure;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/functions/{name}/stats": {
+    /** Get a function's call statistics and instances. */
+    get: {
+      parameters: {
+        path: {
+          /** NAME or NAME@VERSION. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": FunctionStats;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/functions/{name}/logs": {
+    /** Get a function's recent logs. */
+    get: {
+      parameters: {
+        path: {
+          /** NAME or NAME@VERSION. */
+          name: string;
+        };
+        query?: {
+          /** The cursor of an earlier response. */
+          cursor?: string | undefined;
+          /** Only the call with this id or id prefix. */
+          request_id?: string | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": FunctionLog;
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;

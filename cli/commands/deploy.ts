@@ -18,7 +18,7 @@ import {
 } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
-import { type SettingsFlags, settingsOf, withSettingsOptions } from '../function-settings.ts';
+import { durationOrZero, type SettingsFlags, settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { note, show, showProgress } from '../output.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { onInterrupt } from '../signals.ts';
@@ -45,6 +45,10 @@ export function registerDeploy(program: Command): void {
     .option('--command <command>', 'command that starts a plain program')
     .option('--upgrade', 'resolve the dependencies again, to get newer versions')
     .option('--max-running <n>', 'concurrency limit in the cluster (default: unchanged)')
+    .option('--min-instances <n>', 'instances that stay resident (default: 0)')
+    .option('--max-instances <n>', 'limit on resident instances (default: 100)')
+    .option('--concurrency <n>', 'simultaneous calls per instance (default: 1)')
+    .option('--idle-timeout <time>', 'stop an instance after this time without calls (default: 5m)')
     .addOption(secretOption());
   withApiOptions(withNeedsOptions(withSettingsOptions(command)), { patient: true })
     .addHelpText('after', MORE)
@@ -57,6 +61,10 @@ interface DeployFlags extends ApiFlags, NeedsFlags, SecretFlags, SettingsFlags {
   readonly entry?: string;
   readonly command?: string;
   readonly upgrade?: true;
+  readonly minInstances?: string;
+  readonly maxInstances?: string;
+  readonly concurrency?: string;
+  readonly idleTimeout?: string;
   readonly maxRunning?: string;
 }
 
@@ -69,6 +77,10 @@ async function deploy(path: string, flags: DeployFlags): Promise<void> {
     ...needsOf(flags),
     entry: flags.entry?.replace(/^\.\//, ''),
     max_running: flagOf('--max-running', flags.maxRunning, wholeNumber),
+    min_instances: flagOf('--min-instances', flags.minInstances, wholeNumber),
+    max_instances: flagOf('--max-instances', flags.maxInstances, wholeNumber),
+    concurrency: flagOf('--concurrency', flags.concurrency, wholeNumber),
+    idle_timeout_seconds: flagOf('--idle-timeout', flags.idleTimeout, durationOrZero),
     secrets: await readSecrets(flags),
   };
   const report = flags.json ? () => {} : note;

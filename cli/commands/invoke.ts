@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { MAX_EVENT_BYTES } from '../../protocols/schema/invocation.ts';
 import {
   type ApiFlags,
   durationSeconds,
@@ -9,6 +10,7 @@ import {
   withApiOptions,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
+import { callDirectly } from '../direct-call.ts';
 import { readEvent } from '../event.ts';
 import { findTask, nodeNames } from '../lookup.ts';
 import { show } from '../output.ts';
@@ -24,9 +26,13 @@ import { followRun } from './watch.ts';
 const MORE = `
 EVENT is JSON, @FILE, or @- for standard input. The handler's return value goes
 to standard output and its logs to standard error. For a plain program, its own
-standard output is the result. The call is a durable run: it survives a
-failover and executes at least once. Exits with 1 if the function fails, and
-with 7 at its time limit.
+standard output is the result. Exits with 1 if the function fails, and with 7 at
+its time limit.
+
+A handler is called directly on a resident instance, at most once. A durable run
+executes at least once and survives the loss of its node. It is used with
+--durable, for plain programs, and with any option for files, secrets, a
+slowdown, a time limit or an idempotency key.
 
 Examples:
   fsched invoke hello '{"name": "world"}'
@@ -35,6 +41,7 @@ Examples:
 export function registerInvoke(program: Command): void {
   const command = withFileOptions(program.command('invoke <function> [event]'))
     .description('call a function with a JSON event and print its return value')
+    .option('--durable', 'execute the call as a durable run')
     .addOption(outputDirOption())
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
@@ -44,15 +51,36 @@ export function registerInvoke(program: Command): void {
 }
 
 interface InvokeFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags {
+  readonly durable?: true;
   readonly maxSlowdown?: number;
   readonly timeLimit?: string;
   readonly idempotencyKey?: string;
 }
 
-async function invoke(name: string, written: string | undefined, flags: InvokeFlags): Promise<void> {
-  const event = await flagOf('EVENT', written, readEvent);
+const RUN_FLAGS = [
+  'durable',
+  'input',
+  'output',
+  'outputDir',
+  'secret',
+  'maxSlowdown',
+  'timeLimit',
+  'idempotencyKey',
+] satisfies (keyof InvokeFlags)[];
+
+async function invoke(
+  name: string,
+  written: string | undefined,
+  flags: InvokeFlags,
+  command: Command,
+): Promise<void> {
+  const needsRun = RUN_FLAGS.some((flag) => (command.getOptionValueSource(flag) ?? 'default') !== 'default');
+  const event = await flagOf('EVENT', written, (label, text) =>
+    readEvent(label, text, needsRun ? undefined : MAX_EVENT_BYTES),
+  );
   const timeLimit = flagOf('--time-limit', flags.timeLimit, durationSeconds);
   const client = makeClient(flags);
+  if (!needsRun && (await callDirectly(client, name, event ?? '{}', flags))) return;
   const [task, nameOf] = await Promise.all([findTask(client, name), nodeNames(client)]);
   const submission = {
     function_name: name,

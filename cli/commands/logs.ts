@@ -6,6 +6,7 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { printAttemptOutput } from '../attempts.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
+import { printFunctionLogs } from '../function-logs.ts';
 import { findRun } from '../lookup.ts';
 import { passOn } from '../output.ts';
 import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
@@ -21,17 +22,28 @@ terminal control characters are shown as �; to a pipe or file all bytes go as
 they are.`;
 
 export function registerLogs(program: Command): void {
-  withApiOptions(program.command('logs <run>'), { patient: true })
-    .description('the output of a run, followed until the run is over')
+  withApiOptions(program.command('logs [run]'), { patient: true })
+    .description("show the output of a run, or the logs of a function's direct calls")
+    .option('--function <name>', 'show the recent logs of this function; -f follows them')
+    .option('--request <id>', 'with --function: show only this call')
     .option('--stderr', 'its standard error instead of its standard output')
     .option('--attempt <n>', 'the output of this finished attempt, counted from 1')
     .option('-f, --follow', 'until the run is over', true)
     .option('--no-follow', 'only what there is now')
     .addHelpText('after', MORE)
-    .action(followOutput);
+    .action((run: string | undefined, flags: LogsFlags, command: Command) => {
+      if (run !== undefined && (flags.function ?? flags.request) === undefined)
+        return followOutput(run, flags);
+      if (flags.function === undefined || (run ?? flags.attempt) !== undefined)
+        throw new CliError(EXIT.USAGE, 'give either RUN [--attempt N] or --function NAME [--request ID]');
+      const follow = flags.follow && command.getOptionValueSource('follow') === 'cli';
+      return printFunctionLogs(makeClient(flags), flags.function, { ...flags, follow });
+    });
 }
 
 interface LogsFlags extends ApiFlags {
+  readonly function?: string;
+  readonly request?: string;
   readonly stderr?: boolean;
   readonly attempt?: string;
   readonly follow: boolean;

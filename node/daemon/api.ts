@@ -1,4 +1,5 @@
 /** Builds authentication, the REST server and the backend behind it. */
+
 import type { NodeConfig } from '../config/config.ts';
 import { VERSION } from '../lib/version.ts';
 import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
@@ -9,6 +10,7 @@ import { invite } from '../service/invitation.ts';
 import { TokenAuthenticator } from '../service/token-auth.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
 import type { StorageParts } from './storage.ts';
@@ -19,7 +21,13 @@ export type ApiParts = ReturnType<typeof createApi>;
 
 export function createApi(
   context: Context,
-  parts: StorageParts & ClusterParts & SyncParts & MasterParts & WorkerParts & MembershipParts,
+  parts: StorageParts &
+    ClusterParts &
+    SyncParts &
+    MasterParts &
+    WorkerParts &
+    MembershipParts &
+    InvocationParts,
 ) {
   const { config, ports, log, health, changed } = context;
   const { reserve, launcher, apiToken, shelf, loopback } = parts;
@@ -39,6 +47,7 @@ export function createApi(
     ...common,
     bearers,
     history,
+    invoker: parts.invocations,
     clusterId,
     master,
     changed,

@@ -2,6 +2,7 @@
  * The composition root. `buildParts` creates the components in stages, each from the stages above it, and `startParts`
  * starts them in dependency order. They stop in reverse order.
  */
+
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -15,6 +16,7 @@ import type { ApplyResult } from '../state/types.ts';
 import { createApi } from './api.ts';
 import { openCluster } from './cluster.ts';
 import { type Context, createContext, type StartOptions } from './context.ts';
+import { createInvocations } from './invocations.ts';
 import { createMasterRole } from './master.ts';
 import { joinCluster, openMembership } from './membership.ts';
 import { createPeerServices, startMesh } from './peers.ts';
@@ -99,7 +101,8 @@ async function buildParts(context: Context) {
   const masterRole = createMasterRole(context, base);
   const worker = await openWorker(context, base, announce);
   const membership = await openMembership(context, { ...base, ...worker });
-  const node = { ...base, ...masterRole, ...worker, ...membership };
+  const invocations = createInvocations(context, { ...base, ...masterRole, ...worker });
+  const node = { ...base, ...masterRole, ...worker, ...membership, ...invocations };
 
   const api = createApi(context, node);
   const peers = createPeerServices(context, { ...node, ...api });
@@ -113,7 +116,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   stack.defer(() => parts.watch.stop());
   await stack.use(parts.consensus).start();
   startServices(parts.seat, parts.keeper, parts.keyKeeper, parts.modelKeeper);
-  startServices(parts.heldToken, parts.gossiper, parts.seeker);
+  startServices(parts.heldToken, parts.gossiper, parts.seeker, parts.invocations);
   await joinCluster(context, parts);
   await stack.use(parts.rest).start();
   // Runs early in the shutdown, so that no component waits for a log write on a full disk.

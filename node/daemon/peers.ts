@@ -1,4 +1,5 @@
 /** Builds what other members use: status gossip, RPCs and blob pushes. Connects them to the mesh. */
+
 import { VERSION } from '../lib/version.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import { Gossiper } from '../service/status/gossiper.ts';
@@ -9,6 +10,7 @@ import { readMachine } from '../worker/machine.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
 import { runsTwice } from './preflight.ts';
@@ -21,7 +23,14 @@ type PeerParts = ReturnType<typeof createPeerServices>;
 
 export function createPeerServices(
   context: Context,
-  parts: StorageParts & ClusterParts & SyncParts & MasterParts & WorkerParts & MembershipParts & ApiParts,
+  parts: StorageParts &
+    ClusterParts &
+    SyncParts &
+    MasterParts &
+    WorkerParts &
+    MembershipParts &
+    InvocationParts &
+    ApiParts,
 ) {
   const { config, options, clock, log, health, onFatal, changed } = context;
   const { reserve, launcher, functions } = parts;
@@ -71,6 +80,7 @@ export function createPeerServices(
   const control = new RpcRouter({
     ...common,
     ...{ master, worker, keys: keyKeeper, log: options.logger, meetTwin },
+    invocations: parts.invocations,
   });
   const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
   tables.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
@@ -78,7 +88,7 @@ export function createPeerServices(
 }
 
 export async function startMesh(
-  parts: StorageParts & ClusterParts & MembershipParts & ApiParts & PeerParts,
+  parts: StorageParts & ClusterParts & MembershipParts & ApiParts & InvocationParts & PeerParts,
 ): Promise<void> {
   const { store } = parts;
   const { board, mesh, consensus, levels, digests } = parts;
@@ -96,6 +106,7 @@ export async function startMesh(
       if (!levels.isOutdated(from)) consensus.receive(from, frame);
     },
     onControl: (from, request) => control.answer(from, request),
+    onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
     onCapacity: (notice) => board.hear(levels.screen(notice)),
     onDigest: (digest) => digests.hear(digest),

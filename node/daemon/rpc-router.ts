@@ -1,16 +1,19 @@
 /**
  * Calls between members, both ways: who on this node answers one, and how the worker's news reach whoever is master.
  */
+
 import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../consensus/codec.ts';
 import type { ImagePart } from '../consensus/images.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
+import type { Invocations } from '../invoke/invocations.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Master } from '../master/master.ts';
 import type { Mesh } from '../mesh/types.ts';
+import { awaitApplied } from '../service/propagation.ts';
 import type { KeySync } from '../service/sync/key-sync.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
@@ -22,6 +25,7 @@ export interface RpcRouterDependencies {
   readonly master: () => Pick<Master, 'control'> | null;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'imagePart'>;
   readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
+  readonly invocations: Pick<Invocations, 'report'>;
   readonly keys: Pick<KeySync, 'keep' | 'give'>;
   readonly log: Pick<DaemonLog, 'level'>;
   /** Finds out whether this node runs twice. */
@@ -88,6 +92,12 @@ export class RpcRouter {
         this.#deps.log.level = request.level;
         return OK;
       }
+      case 'function-logs':
+      case 'function-stats':
+        return this.#deps.invocations.report(request);
+      case 'await-applied':
+        await awaitApplied(request.index, this.#deps);
+        return OK;
       case 'twin':
         this.#deps.meetTwin(request.addresses);
         return OK;

@@ -28,6 +28,7 @@ export interface GracefulShutdownDependencies extends LeaderTransferDependencies
 export class GracefulShutdown {
   readonly #options: GracefulShutdownOptions;
   readonly #deps: GracefulShutdownDependencies;
+  readonly #drains: ((signal: AbortSignal) => Promise<void>)[] = [];
   #isSaid = false;
 
   constructor(options: GracefulShutdownOptions, dependencies: GracefulShutdownDependencies) {
@@ -40,6 +41,11 @@ export class GracefulShutdown {
     return this.#isSaid ? 'it is being stopped and takes no runs' : null;
   }
 
+  /** Adds work that a shutdown waits for beside the runs. The signal aborts when it waits no longer. */
+  onDrain(drain: (signal: AbortSignal) => Promise<void>): void {
+    this.#drains.push(drain);
+  }
+
   /** Once it resolves the node can be stopped, and nobody misses it. `hurry`: runs are waited for no longer. */
   async say(hurry: AbortSignal): Promise<void> {
     const { worker, announce } = this.#deps;
@@ -47,10 +53,18 @@ export class GracefulShutdown {
     worker.leave();
     announce();
     await this.#handOver();
-    if (worker.held().length === 0) return;
-    await this.#awaitRuns(hurry);
+    const hasRuns = worker.held().length > 0;
+    await Promise.all([hasRuns && this.#awaitRuns(hurry), this.#awaitDrains(hurry)]);
+    if (!hasRuns) return;
     // It may have been elected meanwhile.
     await this.#handOver();
+  }
+
+  async #awaitDrains(hurry: AbortSignal): Promise<void> {
+    const over = new AbortController();
+    const drained = Promise.all(this.#drains.map((drain) => drain(over.signal)));
+    await atMost(this.#deps.clock, this.#options.drainTimeout, drained, hurry);
+    over.abort();
   }
 
   async #handOver(): Promise<void> {

@@ -1,7 +1,9 @@
 /** What the HTTP front ends use to invoke a function. Every method works from this node's own copy of the state. */
+import type { FunctionLog, FunctionStats } from '../../protocols/schema/function-activity.ts';
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
+import type { Cancel } from '../lib/ports.ts';
 
 export interface Invoker {
   /**
@@ -15,4 +17,30 @@ export interface Invoker {
    * @param isAbandoned whether the client has gone; checked before a queued call is sent
    */
   invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>>;
+}
+
+export interface FinishedCall {
+  readonly task: Task;
+  readonly answer: Answer<ExecutedCall>;
+  /** Includes queueing, the mesh hop and a cold start. */
+  readonly latencyMs: number;
+}
+
+export interface LogQuery {
+  readonly cursor?: string | undefined;
+  /** A request id, or its beginning. */
+  readonly requestId?: string | undefined;
+}
+
+/** Both methods cover all versions of the task's function. */
+export interface FunctionActivity {
+  stats(task: Task): Promise<FunctionStats>;
+  logs(task: Task, query: LogQuery): Promise<FunctionLog>;
+}
+
+export interface DirectInvocations extends Invoker {
+  /** False until all members support instances. */
+  readonly isSupported: boolean;
+  readonly activity: FunctionActivity;
+  onCall(listener: (call: FinishedCall) => void): Cancel;
 }

@@ -43,6 +43,7 @@ import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask } from './functions/delete-task.ts';
 import { createFunctions, type Functions } from './functions/index.ts';
 import { TaskService } from './functions/task-service.ts';
+import { InstanceService } from './instances/instance-service.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
@@ -98,6 +99,7 @@ export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
   readonly #reportDesk: ReportHandler;
+  readonly #instances: InstanceService;
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
   readonly #autopilot: Autopilot;
@@ -202,6 +204,14 @@ export class Master {
       ...dependencies,
       ...{ propose, replicate, mayMove, outputs },
     });
+    this.#instances = new InstanceService({
+      ...dependencies,
+      ...{ propose, dispatcher, term },
+      demands: this.scheduler.demands,
+      domains: () => this.scheduler.domains(),
+      specOf: (task, inputSize) => this.runs.typicalCall(task, inputSize),
+      awaitsBuild: (spec) => this.functions.holds(spec),
+    });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     this.#stragglers = new Speculation({ ...dependencies, scheduler: this.scheduler, vault });
     const { tracing } = dependencies;
@@ -226,6 +236,7 @@ export class Master {
     this.#levelRaiser.start();
     this.#announce();
     void this.#putFoundingToken();
+    this.#instances.start();
     this.scheduler.start();
     this.#reconciler.start();
     this.#stragglers.start();
@@ -259,6 +270,7 @@ export class Master {
     this.#stragglers.stop();
     this.#reconciler.stop();
     this.scheduler.stop();
+    this.#instances.stop();
     this.#levelRaiser.stop();
     this.#traces?.stop();
   }
@@ -285,6 +297,11 @@ export class Master {
         return this.#reportDesk.started(from, request);
       case 'report':
         return this.#reportDesk.report(from, request.report);
+      case 'instance-load':
+      case 'instance-order':
+      case 'instance-released':
+      case 'instance-unfit':
+        return this.#instances.answer(from, request);
       case 'given-back':
         return this.#reportDesk.givenBack(from, request);
       default:

@@ -60,6 +60,7 @@ interface Running {
 export class Libp2pMesh implements Mesh {
   readonly id: NodeId;
   readonly call: Mesh['call'];
+  readonly invoke: Mesh['invoke'];
   readonly openHttp: Mesh['openHttp'];
   readonly pushBlob: Mesh['pushBlob'];
   readonly fetchBlob: Mesh['fetchBlob'];
@@ -132,6 +133,7 @@ export class Libp2pMesh implements Mesh {
       },
     );
     this.call = calls.call;
+    this.invoke = calls.invoke;
     this.openHttp = calls.openHttp;
     this.pushBlob = calls.pushBlob;
     this.fetchBlob = calls.fetchBlob;

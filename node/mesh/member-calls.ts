@@ -1,4 +1,5 @@
 /** What a node asks of another member, or of itself: a call, a byte stream, a blob. */
+
 import { duplexPair } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
 import { type BlobClientDependencies, fetchBlob, pushBlob } from '../../protocols/blob/client.ts';
@@ -13,6 +14,7 @@ import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { ControlCalls } from './control-calls.ts';
 import { asMeshFailure } from './failures.ts';
+import { InvokeLinks } from './invoke-links.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';
 import { type OpenOptions, openStream } from './open-stream.ts';
 import type { Mesh, MeshFailure, MeshHandlers } from './types.ts';
@@ -34,11 +36,13 @@ type BlobTransfer = (stream: Stream, dependencies: BlobClientDependencies) => Pr
 export class MemberCalls {
   readonly #self: NodeId;
   readonly #deps: MemberCallsDependencies;
+  readonly #invocations: InvokeLinks;
   readonly #control: ControlCalls;
 
   constructor(options: { readonly self: NodeId }, dependencies: MemberCallsDependencies) {
     this.#self = options.self;
     this.#deps = dependencies;
+    this.#invocations = new InvokeLinks(dependencies);
     this.#control = new ControlCalls(dependencies);
   }
 
@@ -48,6 +52,9 @@ export class MemberCalls {
       succeed(await this.#control.call(connection, request, options)),
     );
   };
+
+  readonly invoke: Mesh['invoke'] = (to, taskId, call) =>
+    this.#invocations.call(this.#deps.connection(to), taskId, call);
 
   readonly openHttp: Mesh['openHttp'] = async (to) => {
     if (to !== this.#self) {

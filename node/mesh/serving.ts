@@ -1,4 +1,5 @@
 /** The answering half of every protocol: who may open it, and what it does. */
+
 import type { Connection, Libp2p, Stream, StreamHandler, StreamHandlerOptions } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { serveBlob } from '../../protocols/blob/handler.ts';
@@ -9,6 +10,8 @@ import { StreamDuplex } from '../../protocols/http/duplex.ts';
 import { HTTP_PROTOCOL } from '../../protocols/http/index.ts';
 import { serveInspection } from '../../protocols/inspect/handler.ts';
 import { INSPECT_PROTOCOL } from '../../protocols/inspect/index.ts';
+import { serveInvocations } from '../../protocols/invoke/handler.ts';
+import { INVOKE_PROTOCOL } from '../../protocols/invoke/index.ts';
 import { serveJoin } from '../../protocols/join/handler.ts';
 import { JOIN_PROTOCOL } from '../../protocols/join/index.ts';
 import { serveLink } from '../../protocols/link/handler.ts';
@@ -78,6 +81,7 @@ export class Serving {
     const anyone = (serve: Serve) => this.#anyone(serve);
     const protocols: [string, StreamHandler, StreamHandlerOptions][] = [
       [CONTROL_PROTOCOL, member((...opened) => this.#control(...opened)), STREAM_LIMITS.control],
+      [INVOKE_PROTOCOL, member((...opened) => this.#invoke(...opened)), STREAM_LIMITS.link],
       [LINK_PROTOCOL, member((...opened) => this.#link(...opened)), STREAM_LIMITS.link],
       [
         BLOB_PROTOCOL,
@@ -135,6 +139,18 @@ export class Serving {
       }
     };
     return serveControl(stream, { timers, onRequest, budget: this.#budgetOf(from) });
+  }
+
+  #invoke(stream: Stream, from: NodeId, connection: Connection): Promise<void> {
+    const { clock, handlers } = this.#deps;
+    return serveInvocations(stream, {
+      soon: (task) => clock.soon(task),
+      budget: this.#budgetOf(from),
+      onCall: (taskId, call) => {
+        if (!this.#isHeeded(from, connection)) throw new Error('the peer is no longer a member');
+        return handlers.onInvoke(taskId, call);
+      },
+    });
   }
 
   /** One for all connections of a member. */

@@ -2,11 +2,13 @@
  * What the rest of the daemon sees of the mesh: who is a member, frames and calls between members, gossip,
  * byte streams. The libp2p adapter stands in `libp2p-mesh.ts`.
  */
+
 import type { Duplex } from 'node:stream';
 import type { PushGate } from '../../protocols/blob/index.ts';
 import type { JoinAnswer } from '../../protocols/join/client.ts';
 import type { LookUp, TokenCredential } from '../../protocols/proof/index.ts';
 import type { CapacityNotice, ClusterDigest } from '../../protocols/schema/capacity.ts';
+import type { Call, CallResult } from '../../protocols/schema/invocation.ts';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
 import type {
   ControlRequest,
@@ -53,6 +55,7 @@ export interface MeshHandlers {
   readonly pushGate: PushGate;
   onRaftFrame(from: NodeId, frame: Uint8Array): void;
   onControl(from: NodeId, request: ControlRequest): Promise<ControlResponse>;
+  onInvoke(taskId: string, call: Call): Promise<CallResult>;
   /** A byte stream from a member that speaks HTTP to our REST server. */
   onHttp(from: NodeId, stream: Duplex): void;
   /** These tell whether it was news: nothing else is passed on. */
@@ -120,6 +123,8 @@ export interface Mesh extends AsyncDisposable {
     request: ControlRequest,
     options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ControlResponse, MeshFailure>>;
+  /** Sends a direct invocation to another member, at most once. */
+  invoke(to: NodeId, taskId: string, call: Call): Promise<CallResult>;
   openHttp(to: NodeId): Promise<Outcome<Duplex, MeshFailure>>;
   /** Sends a blob that the shelf holds; ok once it is on the peer's disk. */
   pushBlob(to: NodeId, sha256: string): Promise<Outcome<void, MeshFailure>>;

@@ -8,6 +8,7 @@ import { jsonMistake, readText } from '../../protocols/input/text.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import type { Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
+import { isJson } from '../runtimes/json-syntax.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { checkConfig, recordDeeds } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
@@ -29,6 +30,8 @@ import { deploymentRoutes } from './routes/deployments.ts';
 import { eventRoutes } from './routes/events.ts';
 import { executionRoutes } from './routes/execution.ts';
 import { outputRoutes, uploadRoutes } from './routes/files.ts';
+import { functionActivityRoutes } from './routes/function-activity.ts';
+import { invokeRoutes } from './routes/invoke.ts';
 import { predictorRoutes } from './routes/predictor.ts';
 import { runRoutes } from './routes/runs.ts';
 import { scheduleRoutes } from './routes/schedules.ts';
@@ -105,6 +108,8 @@ export function buildApp(context: AppContext): App {
       taskRoutes,
       executionRoutes,
       deploymentRoutes,
+      invokeRoutes,
+      functionActivityRoutes,
       runRoutes,
       cancelRoutes,
       arrayRoutes,
@@ -194,7 +199,8 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
   app.addHook('preParsing', async (request, reply, payload) => {
     beginWait(request, options.proxyTimeout, context.senderOf(request) !== null, context.clock);
     if (!request.is404) checkEncoding(request.raw);
-    if (request.is404 || request.routeOptions.config.local === true) return payload;
+    const { local, isDirect } = request.routeOptions.config;
+    if (request.is404 || local === true || isDirect?.(request)) return payload;
     if (mayBeOld(request, reply, backend)) return payload;
     let authority = await nextMaster.known(reply);
     // What is changed goes through the log anyway.
@@ -259,6 +265,7 @@ function addJsonParsers(app: App): void {
     body: string | Buffer,
     done: (error: Error | null, body?: unknown) => void,
   ) => {
+    if (request.routeOptions.config.isDirect?.(request) && isJson(body as Buffer)) return done(null, body);
     const decoded = readText(body as Buffer);
     if (!decoded.ok) return done(new ApiError('BAD_REQUEST', `the body ${decoded.error}`));
     const text = decoded.value;

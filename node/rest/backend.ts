@@ -20,6 +20,7 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { ArrayView } from '../arrays/view.ts';
 import type { Room } from '../disk/reserve.ts';
+import type { DirectInvocations } from '../invoke/types.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { TenantView } from '../master/access/tenant-service.ts';
 import type { KnownToken, MadeToken } from '../master/access/token-service.ts';
@@ -177,6 +178,7 @@ export interface RestBackend {
   /** For how long at most this node's tables have missed what was committed, ms; null: that isn't known. */
   staleMs(): number | null;
   readonly events: EventFeed;
+  readonly invoker: DirectInvocations;
   /** Calls `listener` for each step of a run that is taken while this node is master. */
   onRunProgress(listener: (progress: RunProgress) => void): Cancel;
   /** Since when the oldest run waits that could start now, seconds; 0: none does. */

@@ -1,7 +1,9 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
+
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
+import { InvocationMetrics } from './invocation-metrics.ts';
 import { countRuns } from './run-metrics.ts';
 
 export class RestMetrics {
@@ -11,7 +13,8 @@ export class RestMetrics {
   readonly #forwards: Counter<'outcome'>;
   readonly #node: ReturnType<typeof nodeGauges>;
   readonly #cluster: ReturnType<typeof clusterGauges>;
-  readonly #stopCounting: Cancel;
+  readonly #invocations = new InvocationMetrics();
+  readonly #stops: readonly Cancel[];
   #processMetrics = false;
 
   constructor(backend: RestBackend) {
@@ -32,11 +35,14 @@ export class RestMetrics {
     });
     this.#node = nodeGauges(registers);
     this.#cluster = clusterGauges(registers);
-    this.#stopCounting = countRuns(registers, backend);
+    this.#stops = [
+      countRuns(registers, backend),
+      backend.invoker.onCall((call) => this.#invocations.observe(call)),
+    ];
   }
 
   stop(): void {
-    this.#stopCounting();
+    for (const stop of this.#stops) stop();
   }
 
   get contentType(): string {
@@ -51,8 +57,8 @@ export class RestMetrics {
     this.#forwards.inc({ outcome });
   }
 
-  /** The text that Prometheus scrapes. */
-  async scrape(): Promise<string> {
+  /** The text that Prometheus scrapes. Per-function metrics are only for callers that may see all tenants. */
+  async scrape(withFunctions: boolean): Promise<string> {
     // Their event-loop histogram and garbage-collection observer cost something: only for who looks.
     if (!this.#processMetrics) {
       this.#processMetrics = true;
@@ -60,7 +66,10 @@ export class RestMetrics {
     }
     this.#feedNode();
     this.#feedCluster();
-    return this.#registry.metrics();
+    return (
+      (await this.#registry.metrics()) +
+      (withFunctions ? `\n${await this.#invocations.registry.metrics()}` : '')
+    );
   }
 
   #feedNode(): void {

@@ -14,6 +14,8 @@ import type { App } from './routes/context.ts';
 const WINDOW_MS = 5_000;
 /** A member passes on what many callers ask, each of whom its own node has counted. */
 const MEMBER_FACTOR = 20;
+/** Direct invocations need no commit, and their queues are bounded. They are counted apart from other requests. */
+const INVOCATION_FACTOR = 100;
 /** Counters at a time; the one that wasn't used for longest goes. */
 const MOST_CALLERS = 5_000;
 /** Counted by themselves: who asks too much else shall still be seen to be in trouble. */
@@ -74,7 +76,11 @@ export class RateLimits {
     const sender = this.#senderOf(request);
     if (sender !== null) return this.#check(request, `member ${sender}`, MEMBER_FACTOR);
     const tokenId = request.principal?.tokenId ?? null;
-    if (tokenId !== null) await this.#check(request, `token ${tokenId}`);
+    if (tokenId === null) return;
+    const isDirect = request.routeOptions.config.isDirect?.(request);
+    await (isDirect
+      ? this.#check(request, `calls ${tokenId}`, INVOCATION_FACTOR)
+      : this.#check(request, `token ${tokenId}`));
   }
 
   async #check(request: FastifyRequest, who: string, factor = 1): Promise<void> {

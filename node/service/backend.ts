@@ -17,6 +17,7 @@ import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Room } from '../disk/reserve.ts';
 import { expiredRun } from '../history/lookup.ts';
 import type { RunHistory } from '../history/run-history.ts';
+import type { DirectInvocations } from '../invoke/types.ts';
 import type { Cancel, Clock } from '../lib/ports.ts';
 import type { Signal } from '../lib/signal.ts';
 import type { Master } from '../master/master.ts';
@@ -56,6 +57,7 @@ import { type BackupDependencies, openBackup } from './backup.ts';
 import { type ClusterViewDependencies, viewCluster } from './cluster-view.ts';
 import { progressOf } from './events/run-progress.ts';
 import { setLogLevel } from './log-level.ts';
+import { propagate } from './propagation.ts';
 import { listRuns } from './run-list.ts';
 import { RunOutput, readOutput } from './run-output.ts';
 import type { RunWatch } from './run-watch.ts';
@@ -81,6 +83,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly keeper: BlobKeeper;
   readonly watch: RunWatch;
   readonly events: EventFeed;
+  readonly invoker: DirectInvocations;
   readonly host: ModelHost;
   readonly bearers: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
   readonly isRemoved: () => boolean;
@@ -161,6 +164,10 @@ export class DaemonBackend implements RestBackend {
     return 'the cluster has no master right now; an election is under way, or a majority of the voters is down';
   }
 
+  get invoker(): DirectInvocations {
+    return this.#deps.invoker;
+  }
+
   get events(): EventFeed {
     return this.#deps.events;
   }
@@ -212,7 +219,11 @@ export class DaemonBackend implements RestBackend {
   }
 
   deploy: RestBackend['deploy'] = (...request) =>
-    this.#withMaster((master) => master.functions.deploy(...request));
+    this.#withMaster(async (master) => {
+      const outcome = await master.functions.deploy(...request);
+      if (outcome.ok && 'task' in outcome.value) await propagate(this.#deps);
+      return outcome;
+    });
 
   files: RestBackend['files'] = () => this.#deps.tables.files.all();
   uploadFile: RestBackend['uploadFile'] = (tenant, content) =>
@@ -255,7 +266,11 @@ export class DaemonBackend implements RestBackend {
     this.#withMaster((master) => master.tasks.limit(id, maxRunning));
 
   deleteTask: RestBackend['deleteTask'] = (id, force) =>
-    this.#withMaster((master) => master.deleteTask(id, force));
+    this.#withMaster(async (master) => {
+      const outcome = await master.deleteTask(id, force);
+      if (outcome.ok && outcome.value.task.deployment) await propagate(this.#deps);
+      return outcome;
+    });
 
   run(request: RunRequest, signal: AbortSignal, waitMs: number | null): Promise<Answer<RunAnswer>> {
     return this.#withMaster<RunAnswer>(async (master) => {

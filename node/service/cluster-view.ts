@@ -34,7 +34,10 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
   const members = tables.members().map((member) => ({
     ...viewMember(member, status, dependencies),
     drained: tables.isDrained(member.id),
-    runs: tables.lent.runsOn(member.id),
+    // A drain is complete only when the node's instances have finished their calls too.
+    runs:
+      tables.lent.runsOn(member.id) +
+      (tables.isDrained(member.id) ? tables.instances.onNode(member.id).length : 0),
     lag: lagOf(member.id, status),
   }));
   const reasons = [

@@ -5,6 +5,7 @@ import { ArrayTable } from './arrays.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { FileTable } from './files.ts';
+import { InstanceTable } from './instances.ts';
 import { MemberTable } from './members.ts';
 import { ModelTable } from './models.ts';
 import { ProfileTable } from './profiles.ts';
@@ -37,6 +38,7 @@ export const createState = (retention: RunRetention) =>
     archive: new ArchiveTable(),
     files: new FileTable(),
     arrays: new ArrayTable(),
+    instances: new InstanceTable(),
   }) satisfies Record<string, Table>;
 
 export type State = Readonly<ReturnType<typeof createState>>;

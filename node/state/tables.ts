@@ -207,6 +207,9 @@ export class Tables implements StateMachine<ApplyResult> {
   get schedules(): Pick<State['schedules'], 'all' | 'named' | 'get'> {
     return this.#state.schedules;
   }
+  get instances(): Pick<State['instances'], 'get' | 'all' | 'ofTask' | 'onNode' | 'allocated'> {
+    return this.#state.instances;
+  }
   get webhooks(): Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {
     return this.#state.webhooks;
   }

@@ -7,6 +7,9 @@ import type { Table } from './table.ts';
 
 const DAY_MS = 86_400_000;
 
+/** Members report these sums, and a larger number could not be written to a snapshot. */
+const bounded = (sum: number): number => Math.min(sum, Number.MAX_SAFE_INTEGER);
+
 export class TenantTable implements Table {
   readonly rowTypes = ['tenant', 'tenant-account'] as const;
   readonly #tenants = new Map<string, Tenant>();
@@ -52,14 +55,33 @@ export class TenantTable implements Table {
   record({ spec, assignment, finishedAtMs }: Run): void {
     if (this.isEmpty || assignment === null || finishedAtMs === null) return;
     const wayMs = assignment.ways * Math.max(0, finishedAtMs - assignment.atMs);
-    const today = Math.floor(finishedAtMs / DAY_MS);
-    for (const name of lineageOf(tenantOf(spec))) {
+    this.charge(tenantOf(spec), finishedAtMs, { wayMs, runs: spec.rivalOf === undefined ? 1 : 0 });
+  }
+
+  /** Adds usage to the accounts of the tenant and its parents. */
+  charge(
+    tenant: string,
+    atMs: number,
+    {
+      runs = 0,
+      wayMs = 0,
+      calls = 0,
+      callMs = 0,
+    }: Partial<Pick<TenantAccount, 'runs' | 'wayMs' | 'calls' | 'callMs'>>,
+  ): void {
+    if (this.isEmpty) return;
+    const today = Math.floor(atMs / DAY_MS);
+    for (const name of lineageOf(tenant)) {
       const known = this.#accounts.get(name) ?? { name, runs: 0, wayMs: 0, day: today, wayMsOfDay: 0 };
       // Clocks of two masters may differ by more than is left of a day.
       const day = Math.max(known.day, today);
       this.#accounts.set(name, {
-        name,
-        runs: known.runs + (spec.rivalOf === undefined ? 1 : 0),
+        ...known,
+        ...(calls > 0 && {
+          calls: bounded((known.calls ?? 0) + calls),
+          callMs: bounded((known.callMs ?? 0) + callMs),
+        }),
+        runs: known.runs + runs,
         wayMs: known.wayMs + wayMs,
         day,
         wayMsOfDay: (known.day === day ? known.wayMsOfDay : 0) + wayMs,

@@ -22,6 +22,7 @@ import {
 } from './fields.ts';
 import { StoredFile } from './files.ts';
 import { BuiltEnvironment } from './function.ts';
+import { Instance, InstanceFence, LoadReport } from './instance.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
 import { Assignment, KeptRun, ReportedState, RunResult, RunSpec } from './run.ts';
@@ -171,5 +172,10 @@ export const Command = Type.Union([
   /** Back or forth to a version that is known, 0: what the program ships with. */
   command('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
   ...ARRAY_COMMANDS,
+  /** Feature `instances`, like the next two. `STALE` unless it has the next generation. */
+  command('instance-put', { instance: Instance, atMs: moment() }),
+  command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),
+  /** Also charges the way-time of all allocated instances up to `atMs`. */
+  command('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
 ]);
 export type Command = Value<typeof Command>;

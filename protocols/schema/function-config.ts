@@ -1,7 +1,7 @@
 /** Function settings as users write them: in `fsched.json`, in a deploy request or in an upload form. */
 import Type from 'typebox';
 import { Command, FunctionName, MAX_TIME_LIMIT_MS, Needs, name, type Value } from './fields.ts';
-import { FunctionSettings, MAX_GRACE_MS } from './function.ts';
+import { DEFAULT_SCALING, FunctionSettings, MAX_GRACE_MS, Scaling } from './function.ts';
 import { ArchivePath, MaxRunning } from './task.ts';
 
 export const CONFIG_FILE = 'fsched.json';
@@ -33,6 +33,33 @@ export const SettingsFields = Type.Object({
 });
 export type SettingsFields = Value<typeof SettingsFields>;
 
+export const ScalingFields = Type.Object({
+  min_instances: Type.Optional(Scaling.properties.minInstances),
+  max_instances: Type.Optional(Scaling.properties.maxInstances),
+  concurrency: Type.Optional(Scaling.properties.concurrency),
+  idle_timeout_seconds: Type.Optional(
+    Type.Number({
+      minimum: 0,
+      maximum: 86_400,
+      description: 'Time without calls until an instance stops.',
+      'x-expected': 'a number of seconds from 0 to 86400',
+    }),
+  ),
+});
+export type ScalingFields = Value<typeof ScalingFields>;
+
+/** Undefined if no scaling field is set. */
+export function toScaling(fields: ScalingFields): Scaling | undefined {
+  const { min_instances: min, max_instances: max, concurrency, idle_timeout_seconds: idle } = fields;
+  if ((min ?? max ?? concurrency ?? idle) === undefined) return undefined;
+  return {
+    minInstances: min ?? DEFAULT_SCALING.minInstances,
+    maxInstances: max ?? Math.max(min ?? 0, DEFAULT_SCALING.maxInstances),
+    concurrency: concurrency ?? DEFAULT_SCALING.concurrency,
+    idleTimeoutMs: idle === undefined ? DEFAULT_SCALING.idleTimeoutMs : Math.ceil(idle * 1000),
+  };
+}
+
 export const FunctionConfig = Type.Object({
   name: Type.Optional({ ...FunctionName, description: 'Default: the file name without its extension.' }),
   handler: Type.Optional(
@@ -41,6 +68,7 @@ export const FunctionConfig = Type.Object({
   entry: Type.Optional({ ...ArchivePath, description: 'The file to start as a plain program.' }),
   command: Type.Optional({ ...Command, description: 'The command that starts a plain program.' }),
   ...SettingsFields.properties,
+  ...ScalingFields.properties,
   environment: Type.Optional(
     Type.Unsafe<Readonly<Record<string, string>>>({
       type: 'object',

@@ -36,3 +36,18 @@ export const CallResult = Type.Union([
 ]);
 export type CallResult = Value<typeof CallResult>;
 export type ExecutedCall = Exclude<CallResult, { type: 'not-started' }>;
+
+export const notStarted = (message: string): CallResult => ({ type: 'not-started', message });
+
+/** The result of a call whose node stopped responding. The call may have executed. */
+export const NODE_LOST: ExecutedCall = {
+  type: 'error',
+  failure: 'crash',
+  error: {
+    type: 'NodeLost',
+    message:
+      'the connection to the node that had the call was lost; the call may have executed and was not repeated',
+    stack: '',
+  },
+  durationMs: 0,
+};

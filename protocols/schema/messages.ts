@@ -19,10 +19,13 @@ import {
   RunId,
   Sha256,
   sentence,
+  TaskId,
   Term,
   type Value,
   whole,
 } from './fields.ts';
+import { CallInterval, KEPT_INTERVALS, LogEntry, MAX_LOG_ENTRIES } from './function-activity.ts';
+import { InstanceFence, LoadReport, MAX_REPORTED, Shortage } from './instance.ts';
 import { KnownPeer, NewMember } from './member.ts';
 import { ClusterKey, KeyId } from './secret.ts';
 import { TokenId } from './token.ts';
@@ -104,6 +107,19 @@ export const ControlRequest = Type.Union([
    * than the others: sent only to who tells its start, and so knows it.
    */
   message('twin', { addresses: Addresses }),
+  /** To the master, from a router. This and the following requests need the feature `instances`. */
+  message('instance-load', LoadReport.properties),
+  /** To the master, from the node of an instance: requests its secrets, limits and ways. */
+  message('instance-order', InstanceFence.properties),
+  /** The instance has returned its allocation or, if it was draining, has stopped. */
+  message('instance-released', InstanceFence.properties),
+  /** The node cannot start the instance's process. */
+  message('instance-unfit', { ...InstanceFence.properties, reason: sentence() }),
+  /** To any member: what it has retained about the task's function. */
+  message('function-logs', { taskId: TaskId, after: whole() }),
+  message('function-stats', { taskId: TaskId }),
+  /** To any member: respond once this log entry is applied. */
+  message('await-applied', { index: whole() }),
 ]);
 export type ControlRequest = Value<typeof ControlRequest>;
 
@@ -123,6 +139,10 @@ export const ControlResponse = Type.Union([
   /** `upMs`: for how long the daemon has run. Older versions don't tell. */
   message('held', { attempts: listOf(HeldAttempt, MAX_HELD), upMs: Type.Optional(whole()) }),
   message('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
+  message('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),
+  message('instance-order', { dispatch: Dispatch }),
+  message('function-logs', { entries: listOf(LogEntry, MAX_LOG_ENTRIES) }),
+  message('function-stats', { intervals: listOf(CallInterval, KEPT_INTERVALS) }),
 ]);
 export type ControlResponse = Value<typeof ControlResponse>;
 

@@ -73,6 +73,9 @@ export const TenantAccount = Type.Object({
   day: whole(),
   /** Of those, on that day. */
   wayMsOfDay: whole(),
+  /** Direct invocations and their handler time. Absent before the first. */
+  calls: Type.Optional(whole()),
+  callMs: Type.Optional(whole()),
 });
 export type TenantAccount = Value<typeof TenantAccount>;
 

@@ -18,6 +18,8 @@ export interface TenantView {
   readonly queued: number;
   readonly storedBytes: number;
   readonly endedRuns: number;
+  readonly calls: number;
+  readonly callMs: number;
   readonly wayMs: number;
   readonly wayMsToday: number;
 }
@@ -109,6 +111,8 @@ export class TenantService {
       ...scheduler.has(name),
       storedBytes: storedBytes(tables, name),
       endedRuns: account?.runs ?? 0,
+      calls: account?.calls ?? 0,
+      callMs: account?.callMs ?? 0,
       wayMs: account?.wayMs ?? 0,
     };
   }

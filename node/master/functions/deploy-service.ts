@@ -92,6 +92,8 @@ export class DeployService {
     const inspected = await this.#inspect(request);
     if (!inspected.ok) return inspected;
     const { fields, handler, declared } = inspected.value;
+    const scalable = fields.settings?.scaling && requireFeature('instances', this.#deps);
+    if (scalable?.ok === false) return scalable;
     const draft: Task = {
       id: random.id(),
       ...fields,

@@ -54,6 +54,20 @@ export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   return succeed({ inputSize, parameters: event });
 }
 
+/** Larger events take too long to examine on the event loop. */
+const MAX_SAMPLE_BYTES = 256 * 1024;
+
+/** The input size of a direct call; null if it would be a guess. */
+export function sampleSize(task: SizedTask, event: Uint8Array): number | null {
+  if (event.length > MAX_SAMPLE_BYTES) return null;
+  const sized = sizeCall(task, {
+    inputSize: null,
+    parameters: Buffer.from(event).toString().trim(),
+    files: [],
+  });
+  return sized.ok && sized.value.sizeGuess === undefined ? sized.value.inputSize : null;
+}
+
 /** The same call at another size; null unless a number in the call controls the size. */
 export function resizeCall(task: SizedTask, { parameters }: SizedCall, inputSize: number): SizedCall | null {
   const { sizeFrom = DEFAULT_FIELD, args = '{size}' } = task.settings ?? {};

@@ -3,7 +3,12 @@
 import { join, normalize } from 'node:path';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
-import { CONFIG_FILE, type FunctionConfig, toSettings } from '../../../protocols/schema/function-config.ts';
+import {
+  CONFIG_FILE,
+  type FunctionConfig,
+  toScaling,
+  toSettings,
+} from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_VARIABLES_BYTES, type Task, VARIABLE_RULE, Variables } from '../../../protocols/schema/task.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
@@ -66,6 +71,15 @@ export async function inspectBundle(
   const start = await findStart(files, config);
   if (!start.ok) return start;
   const { handler, entry, command } = start.value;
+  const scaling = toScaling(config);
+  if (scaling !== undefined && handler === null)
+    return fail(
+      `${entry} is a plain program, which has no resident instances: remove the instance, concurrency and idle timeout settings`,
+    );
+  if (scaling !== undefined && scaling.minInstances > scaling.maxInstances)
+    return fail(
+      `min_instances (${scaling.minInstances}) must not exceed max_instances (${scaling.maxInstances})`,
+    );
   const misplaced = findMisplacedConfig(files, entry);
   if (misplaced !== undefined)
     return fail(
@@ -89,7 +103,7 @@ export async function inspectBundle(
       name: config.name ?? functionNameOf(fileName),
       command: declared.value === null ? command : managed,
       entry,
-      settings: toSettings(config),
+      settings: { ...toSettings(config), ...(scaling && { scaling }) },
       ...(environment.length > 0 && { environment }),
       ...(Object.keys(needs).length > 0 && { needs }),
       ...(maxRunning !== undefined && { maxRunning }),

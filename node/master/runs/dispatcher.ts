@@ -7,7 +7,7 @@
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
@@ -98,22 +98,18 @@ export class Dispatcher {
     this.#sent.delete(runId);
   }
 
-  async send(run: Run): Promise<void> {
-    const { assignment, spec } = run;
+  /** Everything that a worker needs for a run or an instance. */
+  orderFor(
+    spec: RunSpec,
+    assignment: Assignment,
+  ): Outcome<Dispatch, { readonly code: string; readonly message: string }> {
     const task = this.#deps.tables.task(spec.taskId);
-    if (!assignment || !task || !isPlaced(run)) return;
+    if (task === undefined) return fail({ code: 'INVALID', message: 'the function was deleted' });
     const fields = dispatchFields(this.#deps.tables, task, spec);
-    if (!fields.ok) return this.fail(run, fields.error);
+    if (!fields.ok) return fail({ code: 'INVALID', message: fields.error });
     const isBuild = spec.build !== undefined;
-    const secrets = isBuild ? succeed([]) : this.#secrets(run, task);
-    if (!secrets.ok) {
-      // Not given up: reconciliation tries what was never sent again, and the key may have come by then.
-      if (secrets.error.code === 'NO_KEY') this.#deps.logger.warn({ run: spec.id }, secrets.error.message);
-      else await this.requeue(run, secrets.error.message);
-      return;
-    }
-    const sent = { attempt: assignment.attempt, acknowledged: false };
-    this.#sent.set(spec.id, sent);
+    const secrets = isBuild ? succeed([]) : this.#secrets(spec, task);
+    if (!secrets.ok) return secrets;
     const order: Dispatch = {
       runId: spec.id,
       attempt: assignment.attempt,
@@ -135,8 +131,24 @@ export class Dispatcher {
       ...(task.entry !== undefined && { entry: task.entry }),
       ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
       ...fields.value,
-      ...this.#forCache(run, assignment),
+      ...this.#forCache(spec, assignment),
     };
+    return succeed(order);
+  }
+
+  async send(run: Run): Promise<void> {
+    const { assignment, spec } = run;
+    if (!assignment || !this.#deps.tables.task(spec.taskId) || !isPlaced(run)) return;
+    const prepared = this.orderFor(spec, assignment);
+    if (!prepared.ok) {
+      const { code, message } = prepared.error;
+      // Not given up: reconciliation tries what was never sent again, and the key may have come by then.
+      if (code === 'NO_KEY') return this.#deps.logger.warn({ run: spec.id }, message);
+      return code === 'INVALID' ? this.fail(run, message) : this.requeue(run, message);
+    }
+    const sent = { attempt: assignment.attempt, acknowledged: false };
+    this.#sent.set(spec.id, sent);
+    const order = prepared.value;
     const step = {
       cause: this.#deps.tracing?.ofRun(spec),
       name: 'dispatch',
@@ -173,7 +185,7 @@ export class Dispatcher {
 
   /** Measurements are made without a limit. */
   #forCache(
-    { spec }: Run,
+    spec: RunSpec,
     { node, domain, ways }: Assignment,
   ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields'> {
     const { tables, board } = this.#deps;
@@ -191,7 +203,7 @@ export class Dispatcher {
   }
 
   /** The run's own come before the task's of the same name. */
-  #secrets({ spec }: Run, task: Task): ReturnType<SecretService['open']> {
+  #secrets(spec: RunSpec, task: Task): ReturnType<SecretService['open']> {
     const own = this.#deps.vault.open(`run ${spec.id}`, spec.secrets);
     if (!own.ok) return own;
     const names = new Set(own.value.map(({ name }) => name));

@@ -187,6 +187,21 @@ export class RunService {
     });
   }
 
+  /** Describes a call of a handler with its predicted ways, to size an instance. No run is created. */
+  typicalCall(task: Task, inputSize: number | null): RunSpec {
+    // An empty event has size 0, unless the handler is known to have sizes and therefore uses a default of its own.
+    const isGuessed =
+      inputSize === null ||
+      (inputSize === 0 && this.#deps.tables.profiles(task.id).some((each) => each.inputSize > 0));
+    const call = {
+      command: task.command ?? '',
+      inputSize: inputSize ?? 0,
+      parameters: null,
+      ...(isGuessed && { sizeGuess: { field: null } }),
+    };
+    return this.#spec(task, call, { idempotencyKey: null }, this.#plan(task, call, null));
+  }
+
   /** One measurement of a benchmark. */
   async measure(
     request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,

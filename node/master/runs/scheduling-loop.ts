@@ -149,10 +149,10 @@ export class SchedulingLoop {
       scheduler: this.#scheduler,
       shares: this.#shares,
       pending: this.#pending,
-      pump: () => {
-        this.pump();
-        return this.#kept;
-      },
+      limits: this.#limits,
+      queue: this.#waiting,
+      kept: this.#kept,
+      pump: () => this.pump(),
       changed: (node) => {
         this.#touch(node);
         this.#pumpSoon();
@@ -289,6 +289,7 @@ export class SchedulingLoop {
    */
   pump(looksForStarving = this.#kept.size > 0): void {
     if (!this.#running || this.#isSettled) return;
+    this.demands.offerCapacity();
     this.#isSettled = true;
     this.#kept.clear();
     if (this.#waiting.size === 0) return;

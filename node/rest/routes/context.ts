@@ -15,6 +15,8 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** Any node answers this by itself; everything else goes to the master. */
     readonly local?: boolean;
+    /** Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body. */
+    readonly isDirect?: (request: FastifyRequest) => boolean;
     /** A small request whose Idempotency-Key makes it safe to send to the next master again. */
     readonly repeatable?: boolean;
     /** What a caller must be allowed. Every route says it; that of what isn't there is `read`. */

@@ -126,7 +126,8 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
         ...localErrors(),
       },
     },
-    handler: async (_request, reply) => reply.type(metrics.contentType).send(await metrics.scrape()),
+    handler: async ({ principal }, reply) =>
+      reply.type(metrics.contentType).send(await metrics.scrape(principal?.tenant === null)),
   });
 
   app.route({

@@ -1,8 +1,10 @@
 /** Requests that deploy and invoke functions, and their responses. */
+
 import Type from 'typebox';
 import { FileName, FunctionName, nullable, Sha256 } from '../../../protocols/schema/fields.ts';
 import { HandlerException } from '../../../protocols/schema/function.ts';
 import { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { CallFailure } from '../../../protocols/schema/invocation.ts';
 import { jsonOf } from '../json.ts';
 import { MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
 import { SecretsField } from './secrets.ts';
@@ -60,6 +62,8 @@ export const DeployProgress = Type.Object(
 
 export const InvokeParams = Type.Object({ name: { ...FunctionName, description: 'NAME or NAME@VERSION.' } });
 export const InvokeQuery = Type.Object({
+  durable: Type.Optional(Type.Boolean({ description: 'Execute the call as a durable run.' })),
+  logs: Type.Optional(Type.Boolean({ description: 'Return the header fsched-log-tail with a direct call.' })),
   max_slowdown: Type.Optional(MaxSlowdownField),
   time_limit_seconds: Type.Optional(TimeLimitField),
 });
@@ -72,7 +76,13 @@ export const Event = Type.Unknown({
 export const InvokeAnswer = Type.Unknown({
   title: 'ReturnValue',
   description: "The handler's return value.",
-  headers: { 'fsched-run-id': { type: 'string', description: 'The run, for its logs and output files.' } },
+  headers: {
+    'fsched-run-id': { type: 'string', description: 'Durable call: the run, for its logs and output files.' },
+    'fsched-request-id': { type: 'string', description: 'Direct call: its id in logs and traces.' },
+    'fsched-version': { type: 'string', description: 'Direct call: the function version that executed.' },
+    'fsched-log-tail': { type: 'string', description: 'Direct call: the last 4 KiB of its logs, in base64.' },
+    'server-timing': { type: 'string', description: 'Direct call: handler time and cold start time.' },
+  },
   examples: [{ width: 200, height: 150 }],
 });
 
@@ -80,6 +90,8 @@ export const InvokeFailure = Type.Object(
   {
     ...Refusal.properties,
     run_id: Type.Optional(Type.String()),
+    request_id: Type.Optional(Type.String()),
+    failure: Type.Optional(CallFailure),
     exception: Type.Optional(jsonOf(HandlerException)),
   },
   {

@@ -2,7 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
 import { BuiltEnvironment, Handler } from '../../../protocols/schema/function.ts';
-import { SettingsFields } from '../../../protocols/schema/function-config.ts';
+import { ScalingFields, SettingsFields } from '../../../protocols/schema/function-config.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { jsonOf, toJson } from '../json.ts';
 
@@ -19,18 +19,27 @@ export const FunctionFields = Type.Object({
     ),
   ),
   settings: Type.Optional(jsonOf(SettingsFields)),
+  scaling: Type.Optional(jsonOf(ScalingFields)),
 });
 
 export function presentFunctionFields(
   deployment: Task['deployment'],
   settings: Task['settings'],
 ): Static<typeof FunctionFields> {
-  const { timeLimitMs, graceMs, ...rest } = settings ?? {};
+  const { timeLimitMs, graceMs, scaling, ...rest } = settings ?? {};
   return {
     ...(deployment !== undefined && {
       deployment: {
         handler: deployment.handler,
         environments: [...(deployment.dependencies?.environments ?? [])],
+      },
+    }),
+    ...(scaling !== undefined && {
+      scaling: {
+        min_instances: scaling.minInstances,
+        max_instances: scaling.maxInstances,
+        concurrency: scaling.concurrency,
+        idle_timeout_seconds: scaling.idleTimeoutMs / 1000,
       },
     }),
     ...(settings !== undefined && {

@@ -50,6 +50,8 @@ const TenantJson = named('Tenant', {
   queued: Type.Integer(),
   stored_bytes: Type.Integer({ description: 'Of its uploaded files.' }),
   ended_runs: Type.Integer({ description: 'Since there are tenants.' }),
+  calls: Type.Optional(Type.Integer({ description: 'Direct invocations. Absent before the first.' })),
+  call_seconds: Type.Optional(Type.Number({ description: 'Handler time of direct invocations.' })),
   way_seconds: Type.Number({ description: 'That those had, ways times seconds.' }),
   way_seconds_today: Type.Number({ description: 'On this day of UTC, with what is held now.' }),
 });
@@ -88,6 +90,7 @@ export const presentTenant = ({ tenant, wayMs, wayMsToday, ...rest }: TenantView
   queued: rest.queued,
   stored_bytes: rest.storedBytes,
   ended_runs: rest.endedRuns,
+  ...(rest.calls > 0 && { calls: rest.calls, call_seconds: rest.callMs / 1000 }),
   way_seconds: wayMs / 1000,
   way_seconds_today: wayMsToday / 1000,
 });

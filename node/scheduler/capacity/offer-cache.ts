@@ -16,7 +16,7 @@ import { offersOf } from './offers.ts';
 const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
-  readonly tables: Pick<Tables, 'lent' | 'member' | 'members' | 'isDrained'>;
+  readonly tables: Pick<Tables, 'lent' | 'instances' | 'member' | 'members' | 'isDrained'>;
   readonly board: {
     get(node: NodeId): { readonly notice: CapacityNotice; readonly heardAtMs: number } | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
@@ -51,7 +51,7 @@ export class OfferCache {
   current(): Offers {
     const { tables, board, clock, pending } = this.#deps;
     const silence = this.#silenceMs();
-    const lent = [tables.lent, pending, this.#lentToEnding];
+    const lent = [tables.lent, tables.instances.allocated, pending, this.#lentToEnding];
     for (const node of this.#changed) {
       const heard = tables.member(node) && board.get(node);
       const isFresh = heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silence;

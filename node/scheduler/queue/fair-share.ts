@@ -127,6 +127,17 @@ export class FairShare {
     return null;
   }
 
+  /** Whether the tenant or one of its parents has used up its way-seconds of today. */
+  isOverQuota(tenant: string): boolean {
+    return this.pathOf(tenant).some((account) => {
+      const quota =
+        account.name === null
+          ? null
+          : (this.#deps.tenants.get(account.name)?.limits.waySecondsPerDay ?? null);
+      return quota !== null && this.#wayMsToday(account) >= quota * 1000;
+    });
+  }
+
   /** What a tenant, with its parts, has now. */
   of(tenant: string): { readonly running: number; readonly ways: number; readonly wayMsToday: number } {
     const account = this.pathOf(tenant).at(-2) ?? this.#root;

@@ -1,4 +1,5 @@
 /** Routes each command to its handler. A command without a handler does not compile. */
+
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { State } from '../registry.ts';
 import type { ApplyResult } from '../types.ts';
@@ -6,6 +7,7 @@ import { ACCESS_HANDLERS } from './access.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
 import type { CommandOf, Handlers } from './handler.ts';
 import { HISTORY_HANDLERS } from './history.ts';
+import { INSTANCE_HANDLERS } from './instances.ts';
 import { MEMBER_HANDLERS } from './members.ts';
 import { MODEL_HANDLERS } from './models.ts';
 import { RUN_HANDLERS } from './runs.ts';
@@ -17,6 +19,7 @@ const HANDLERS: Handlers = {
   ...ACCESS_HANDLERS,
   ...ARRAY_HANDLERS,
   ...HISTORY_HANDLERS,
+  ...INSTANCE_HANDLERS,
   ...MEMBER_HANDLERS,
   ...MODEL_HANDLERS,
   ...RUN_HANDLERS,

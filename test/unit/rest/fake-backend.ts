@@ -50,6 +50,7 @@ import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';
 import { apiTokenOf, joinTokenOf } from '../../builders/nouns.ts';
 import { tablesWithTask } from '../state/fixtures.ts';
+import { FakeInvoker } from './fake-invoker.ts';
 import {
   aDropped,
   aMember,
@@ -176,6 +177,7 @@ export class FakeBackend implements RestBackend {
 
   /** Apply commands to them, and there are events. */
   readonly log = tablesWithTask();
+  invoker = new FakeInvoker();
   events: EventFeed = new EventLog({ keptEvents: 4 }, this.log);
 
   removed: string | null = null;

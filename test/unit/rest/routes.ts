@@ -59,6 +59,8 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /controller/task/run': 'submit',
   'POST /files': 'submit',
   'POST /functions': 'submit',
+  'GET /functions/{name}/logs': 'read',
+  'GET /functions/{name}/stats': 'read',
   'POST /functions/{name}/invoke': 'submit',
   'POST /predictor/model/select': 'operate',
   'POST /predictor/model/train': 'operate',

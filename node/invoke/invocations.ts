@@ -1,0 +1,229 @@
+/** Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity. */
+import { supports } from '../../protocols/schema/features.ts';
+import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
+import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { NodeId } from '../consensus/types.ts';
+import { pause } from '../lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../lib/ports.ts';
+import type { Mesh } from '../mesh/types.ts';
+import type { Tables } from '../state/tables.ts';
+import { type FunctionKey, keyOfFunction } from '../state/task-versions.ts';
+import { type Tracing, traced } from '../tracing/tracing.ts';
+import type { Residents } from '../worker/instances/types.ts';
+import { ClusterActivity } from './activity.ts';
+import { CallStats } from './call-stats.ts';
+import { FunctionLogs } from './function-logs.ts';
+import { InstanceHost } from './host.ts';
+import type { CallMaster } from './hosted-instance.ts';
+import { TICK_MS } from './policy.ts';
+import { Router, type RouterDependencies } from './router.ts';
+import type { DirectInvocations, FinishedCall } from './types.ts';
+
+/** A node serves calls for this long after its state was last known to be current. Revocations wait no longer. */
+export const LEASE_MS = 30_000;
+/** How long a node that has just started or is stopping waits for news from the master. */
+const NEWS_WAIT_MS = 2_000;
+const POLL_MS = 20;
+
+const CUT_OFF: ApiFailure = {
+  code: 'UNAVAILABLE',
+  message: `this node has had no contact with a master in the last ${LEASE_MS / 1000} s and serves no calls; use another node or restore the quorum`,
+};
+
+export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'> {
+  readonly tables: Tables;
+  readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
+  readonly leader: () => NodeId | null;
+  /** How long ago this node's state was last known to be current; null: never. */
+  readonly staleMs: () => number | null;
+  readonly residents: Residents;
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Invocations implements DirectInvocations {
+  readonly activity: ClusterActivity;
+  readonly #deps: InvocationsDependencies;
+  readonly #host: InstanceHost;
+  readonly #router: Router;
+  readonly #logs: FunctionLogs;
+  readonly #stats = new CallStats();
+  readonly #listeners = new Set<(call: FinishedCall) => void>();
+  /** Numbering a version scans all tasks. Cleared whenever a task changes. */
+  readonly #resolved = new Map<string, Task>();
+  #stops: Cancel[] = [];
+  #leaseEndsAtMs = Number.NEGATIVE_INFINITY;
+  #isFollowDue = false;
+
+  constructor(dependencies: InvocationsDependencies) {
+    const { mesh, leader } = dependencies;
+    this.#deps = dependencies;
+    const callMaster: CallMaster = async (request) => {
+      const master = leader();
+      const answer = master === null ? null : await mesh.call(master, request);
+      return answer?.ok ? answer.value : null;
+    };
+    const common = { ...dependencies, self: mesh.id, callMaster };
+    this.activity = new ClusterActivity(dependencies);
+    this.#logs = new FunctionLogs(dependencies);
+    this.#host = new InstanceHost({ ...common, logs: this.#logs, hasLease: () => this.#hasLease() });
+    this.#router = new Router({
+      ...common,
+      hasMaster: () => leader() !== null,
+      send: (node, taskId, call) =>
+        node === mesh.id ? this.serve(taskId, call) : mesh.invoke(node, taskId, call),
+    });
+  }
+
+  get isSupported(): boolean {
+    return supports(this.#deps.tables.featureLevel, 'instances');
+  }
+
+  start(): void {
+    const { tables, clock } = this.#deps;
+    this.#stops = [
+      tables.onApplied(({ type }) => {
+        if (type.startsWith('task-')) this.#resolved.clear();
+        if (type === 'task-delete') this.#forgetDeleted();
+        if (type.startsWith('instance-') || type.startsWith('task-') || type.startsWith('tenant-'))
+          this.#followSoon();
+      }),
+      tables.onReplaced(() => this.#forgetDeleted()),
+      clock.every(TICK_MS, () => {
+        this.#renewLease();
+        if (!this.#hasLease()) this.#router.refuseQueued(CUT_OFF);
+        this.#host.follow();
+        this.#router.tick();
+      }),
+    ];
+  }
+
+  /** Resolves when the calls in progress have finished, and routers no longer send calls here. */
+  async drain(signal: AbortSignal): Promise<void> {
+    const { tables, mesh, clock, leader } = this.#deps;
+    this.#host.leave();
+    const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
+    const isListed = (): boolean =>
+      leader() !== null && clock.monotonicMs() < untilMs && tables.instances.onNode(mesh.id).length > 0;
+    while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
+    // Clients may keep this node busy forever, so only the calls that it has by now are awaited.
+    const earlier = this.#router.inProgress();
+    while (!signal.aborted && earlier()) await pause(clock, POLL_MS, signal);
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#router.refuseQueued({ code: 'UNAVAILABLE', message: 'this node is stopping; use another node' });
+    await this.#host.stop();
+  }
+
+  async resolve(reference: string, tenant: string): Promise<Answer<Task>> {
+    const { tables, clock } = this.#deps;
+    for (let waitedMs = 0; !this.#hasLease(); waitedMs += POLL_MS) {
+      if (Number.isFinite(this.#leaseEndsAtMs) || waitedMs >= NEWS_WAIT_MS) return fail(CUT_OFF);
+      await pause(clock, POLL_MS);
+    }
+    const key = `${tenant} ${reference}`;
+    const known = this.#resolved.get(key);
+    if (known !== undefined) return succeed(known);
+    const task = tables.taskNamed(reference, tenant) ?? tables.task(reference);
+    if (task === undefined || task.staged || tenantOf(task) !== tenant)
+      return fail({
+        code: 'NOT_FOUND',
+        message: `there is no function ${JSON.stringify(reference)} in tenant ${tenant}; deploy it first`,
+      });
+    if (!task.deployment?.handler)
+      return fail({
+        code: 'CONFLICT',
+        message: `${task.name} is a plain program and has no handler: run it with "fsched submit" or POST /submit`,
+      });
+    if (!this.isSupported)
+      return fail({
+        code: 'CONFLICT',
+        message: 'direct invocation needs all members to be upgraded; "fsched workers" shows their versions',
+      });
+    const numbered = tables.versionsOf(task.name, tenant).find(({ id }) => id === task.id) ?? task;
+    this.#resolved.set(key, numbered);
+    return succeed(numbered);
+  }
+
+  async invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    const { clock } = this.#deps;
+    const startedMs = clock.monotonicMs();
+    const answer = await this.#router.invoke(task, call, isAbandoned);
+    if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
+    const finished = { task, answer, latencyMs: clock.monotonicMs() - startedMs };
+    this.#stats.record(finished, clock.nowMs());
+    for (const listener of this.#listeners) listener(finished);
+    return answer;
+  }
+
+  onCall(listener: (call: FinishedCall) => void): Cancel {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Executes a call from any router on an instance of this node. */
+  serve(taskId: string, call: Call): Promise<CallResult> {
+    if (call.traceparent === undefined) return this.#host.call(taskId, call);
+    const attributes = {
+      'faas.name': this.#deps.tables.task(taskId)?.name ?? taskId,
+      'faas.invocation_id': call.requestId,
+    };
+    return traced(
+      this.#deps,
+      { cause: call.traceparent, name: 'invoke', side: 'server', attributes },
+      (at) => this.#host.call(taskId, at === null ? call : { ...call, traceparent: at }),
+      (result) =>
+        result.type === 'value' ? null : result.type === 'error' ? result.error.type : result.message,
+    );
+  }
+
+  /** This node's part of `activity`. */
+  report(request: Extract<ControlRequest, { type: 'function-logs' | 'function-stats' }>): ControlResponse {
+    const task = this.#deps.tables.task(request.taskId);
+    return request.type === 'function-logs'
+      ? { type: request.type, entries: task ? this.#logs.read(keyOfFunction(task), request.after) : [] }
+      : {
+          type: request.type,
+          intervals: task ? this.#stats.read(keyOfFunction(task), this.#deps.clock.nowMs()) : [],
+        };
+  }
+
+  #hasLease(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs >= this.#leaseEndsAtMs) this.#renewLease();
+    return nowMs < this.#leaseEndsAtMs;
+  }
+
+  #renewLease(): void {
+    const staleMs = this.#deps.staleMs() ?? Number.POSITIVE_INFINITY;
+    this.#leaseEndsAtMs = Math.max(this.#leaseEndsAtMs, this.#deps.clock.monotonicMs() - staleMs + LEASE_MS);
+  }
+
+  /** Once per batch of log entries. */
+  #followSoon(): void {
+    if (this.#isFollowDue) return;
+    this.#isFollowDue = true;
+    queueMicrotask(() => {
+      this.#isFollowDue = false;
+      this.#host.follow();
+      this.#router.follow();
+    });
+  }
+
+  /** A later function with the same name must not inherit logs. */
+  #forgetDeleted(): void {
+    const exists = (key: FunctionKey): boolean => {
+      const [tenant = '', name = ''] = key.split('\n');
+      return this.#deps.tables.taskNamed(name, tenant) !== undefined;
+    };
+    this.#resolved.clear();
+    this.#logs.retain(exists);
+    this.#stats.retain(exists);
+  }
+}

@@ -1,0 +1,179 @@
+/** The calls of one function version that entered at this node: a bounded queue in front of its instances. */
+import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { FunctionLoad, Shortage } from '../../protocols/schema/instance.ts';
+import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import type { Clock } from '../lib/ports.ts';
+import type { Tables } from '../state/tables.ts';
+import { Balancer, type Target } from './balancer.ts';
+import { MAX_QUEUED_BYTES, type Policy, policyOf } from './policy.ts';
+
+export const QUEUE_TIMEOUT_MS = 30_000;
+/** A node that restarts is back within this time, so a shorter lack of nodes fails no call. */
+const NO_NODE_TIMEOUT_MS = 3_000;
+
+export interface RouteDependencies {
+  readonly self: NodeId;
+  readonly tables: Tables;
+  readonly send: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
+  /** The input size of an event; null if it is unknown. */
+  readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
+  /** The load is above what the master knows. */
+  readonly onRise: () => void;
+  readonly clock: Clock;
+}
+
+interface Queued {
+  readonly call: Call;
+  readonly sinceMs: number;
+  readonly isAbandoned: (() => boolean) | undefined;
+  readonly resolve: (answer: Answer<ExecutedCall>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Route {
+  readonly #task: Task;
+  readonly #deps: RouteDependencies;
+  readonly #balancer: Balancer;
+  #policy: Policy;
+  #queue: Queued[] = [];
+  #queuedBytes = 0;
+  #sent = 0;
+  #period: { peak: number; inputSize?: number | null } = { peak: 0 };
+  #previous = this.#period;
+  #shortage: Shortage | undefined;
+  #lastRefusal: string | undefined;
+
+  constructor(task: Task, dependencies: RouteDependencies) {
+    this.#task = task;
+    this.#deps = dependencies;
+    this.#balancer = new Balancer(dependencies.self);
+    this.#policy = policyOf(dependencies.tables, task);
+    this.follow();
+  }
+
+  get calls(): number {
+    return this.#sent + this.#queue.length;
+  }
+
+  /** Covers this period and the previous one. */
+  get load(): FunctionLoad {
+    const peak = Math.max(this.#period.peak, this.#previous.peak);
+    const inputSize = this.#period.inputSize ?? this.#previous.inputSize ?? null;
+    return { taskId: this.#task.id, concurrency: peak && peak + this.#balancer.unusableSlots, inputSize };
+  }
+
+  invoke(call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    const { clock, sizeOf, onRise } = this.#deps;
+    return new Promise((resolve, reject) => {
+      if (this.#queue.length >= this.#policy.maxQueued || this.#queuedBytes >= MAX_QUEUED_BYTES)
+        return resolve(fail(this.#refusal('QUEUE_FULL', `has a full queue (${this.#queue.length} calls)`)));
+      this.#queue.push({ call, sinceMs: clock.monotonicMs(), isAbandoned, resolve, reject });
+      this.#queuedBytes += call.event.length;
+      this.#pump();
+      if (this.#period.inputSize === undefined) this.#period.inputSize = sizeOf(this.#task, call.event);
+      if (this.calls <= this.#period.peak) return;
+      this.#period.peak = this.calls;
+      if (this.calls > this.#previous.peak) onRise();
+    });
+  }
+
+  /** Call after every change of the instances. */
+  follow(): void {
+    const { tables } = this.#deps;
+    const { id, name } = this.#task;
+    if (tables.task(id) === undefined)
+      this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
+    this.#policy = policyOf(tables, this.#task);
+    this.#balancer.update(tables.instances.ofTask(id), this.#policy);
+    this.#pump();
+  }
+
+  /** Starts the next period, and ends the calls that have waited too long. */
+  tick(): void {
+    this.follow();
+    const hasNoNode = this.#shortage?.kind === 'no-node';
+    const limitMs = hasNoNode ? NO_NODE_TIMEOUT_MS : QUEUE_TIMEOUT_MS;
+    const oldestMs = this.#deps.clock.monotonicMs() - limitMs;
+    const code =
+      hasNoNode || (this.#sent === 0 && this.#shortage === undefined) ? 'UNAVAILABLE' : 'QUEUE_FULL';
+    this.refuse(
+      this.#refusal(code, `had no free instance for ${limitMs / 1000} s`),
+      ({ sinceMs, isAbandoned }) => sinceMs < oldestMs || isAbandoned?.() === true,
+    );
+    this.#previous = { peak: this.#period.peak, inputSize: this.load.inputSize };
+    this.#period = { peak: this.calls };
+  }
+
+  /** Takes the master's response to a load report. */
+  explain(shortage: Shortage | undefined): void {
+    this.#shortage = shortage;
+    if (shortage?.kind === 'quota')
+      this.refuse({ ...this.#refusal('QUEUE_FULL', 'is over its quota'), retryAfterSeconds: 60 });
+  }
+
+  /** Ends queued calls, none of which has started. */
+  refuse(failure: ApiFailure, applies: (queued: Queued) => boolean = () => true): void {
+    this.#queue = this.#queue.filter((queued) => {
+      if (!applies(queued)) return true;
+      this.#queuedBytes -= queued.call.event.length;
+      queued.resolve(fail(failure));
+      return false;
+    });
+  }
+
+  #refusal(code: ApiFailure['code'], problem: string): ApiFailure {
+    const reason =
+      this.#shortage?.reason ??
+      this.#lastRefusal ??
+      (this.#sent > 0 ? 'its instances are busy' : 'the master has not started an instance');
+    return {
+      code,
+      message: `function ${this.#task.name} ${problem}: ${reason}; the call did not start, so it is safe to retry`,
+    };
+  }
+
+  #pump(): void {
+    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
+      const target = next.isAbandoned?.()
+        ? undefined
+        : this.#balancer.acquire(this.#deps.clock.monotonicMs());
+      if (target === null) return;
+      this.#queue.shift();
+      this.#queuedBytes -= next.call.event.length;
+      if (target === undefined)
+        next.resolve(fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' }));
+      else this.#send(next, target).catch(next.reject);
+    }
+  }
+
+  async #send(queued: Queued, target: Target): Promise<void> {
+    const { clock, send } = this.#deps;
+    this.#sent += 1;
+    const result = await send(target.node, this.#task.id, queued.call);
+    this.#sent -= 1;
+    const nowMs = clock.monotonicMs();
+    this.#balancer.release(target, result, nowMs);
+    this.#lastRefusal = result.type === 'not-started' ? result.message : undefined;
+    // Only a call that has certainly not started is ever sent again.
+    if (result.type !== 'not-started') queued.resolve(succeed(result));
+    else if (nowMs - queued.sinceMs > QUEUE_TIMEOUT_MS)
+      queued.resolve(
+        fail(this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`)),
+      );
+    else {
+      this.#queue.unshift(queued);
+      this.#queuedBytes += queued.call.event.length;
+      this.#pumpAt(target.retryAtMs);
+    }
+    this.#pump();
+  }
+
+  /** A timer may fire slightly early. */
+  #pumpAt(atMs: number): void {
+    const leftMs = atMs - this.#deps.clock.monotonicMs();
+    if (leftMs > 0) this.#deps.clock.after(leftMs, () => this.#pumpAt(atMs));
+    else this.#pump();
+  }
+}

@@ -1,0 +1,90 @@
+/** Routes the calls that enter at this node, and reports their load and usage to the master. It never commits. */
+import { type CallUsage, MAX_REPORTED } from '../../protocols/schema/instance.ts';
+import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Answer, ApiFailure } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { CallMaster } from './hosted-instance.ts';
+import { Route, type RouteDependencies } from './route.ts';
+import { UsageBatch } from './usage-batch.ts';
+
+export interface RouterDependencies extends Omit<RouteDependencies, 'onRise'> {
+  readonly callMaster: CallMaster;
+  readonly hasMaster: () => boolean;
+}
+
+export class Router {
+  readonly #deps: RouterDependencies;
+  readonly #routes = new Map<string, Route>();
+  readonly #usage = new UsageBatch();
+  #epoch = { calls: 0 };
+  #report: 'none' | 'running' | 'again' = 'none';
+
+  constructor(dependencies: RouterDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Returns a test of whether any call that is in progress now is still unfinished. */
+  inProgress(): () => boolean {
+    const earlier = this.#epoch;
+    this.#epoch = { calls: 0 };
+    return () => earlier.calls > 0;
+  }
+
+  async invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    let route = this.#routes.get(task.id);
+    if (route === undefined) {
+      route = new Route(task, { ...this.#deps, onRise: () => void this.#reportLoad() });
+      this.#routes.set(task.id, route);
+    }
+    const epoch = this.#epoch;
+    epoch.calls += 1;
+    const answer = await route.invoke(call, isAbandoned);
+    epoch.calls -= 1;
+    if (answer.ok) this.#usage.add({ tenant: tenantOf(task), calls: 1, callMs: answer.value.durationMs });
+    return answer;
+  }
+
+  follow(): void {
+    for (const route of this.#routes.values()) route.follow();
+  }
+
+  tick(): void {
+    if (this.#routes.size === 0 && this.#usage.isEmpty) return;
+    for (const [taskId, route] of this.#routes) {
+      route.tick();
+      if (route.load.concurrency === 0) this.#routes.delete(taskId);
+    }
+    void this.#reportLoad();
+  }
+
+  refuseQueued(failure: ApiFailure): void {
+    for (const route of this.#routes.values()) route.refuse(failure);
+  }
+
+  /** One report is in flight at a time. */
+  async #reportLoad(): Promise<void> {
+    if (!this.#deps.hasMaster()) return;
+    if (this.#report !== 'none') {
+      this.#report = 'again';
+      return;
+    }
+    this.#report = 'running';
+    const loads = this.#routes
+      .values()
+      .take(MAX_REPORTED)
+      .map(({ load }) => load)
+      .toArray();
+    const usage: readonly CallUsage[] = this.#usage.take();
+    const response = await this.#deps.callMaster({ type: 'instance-load', loads, usage });
+    // Without a response the usage may have been counted, and no call may count twice.
+    if (response?.type === 'not-master') for (const each of usage) this.#usage.add(each);
+    const shortages = new Map(
+      response?.type === 'instance-load' ? response.shortages.map((each) => [each.taskId, each]) : [],
+    );
+    for (const [taskId, route] of this.#routes) route.explain(shortages.get(taskId));
+    const isOutdated = this.#report !== 'running';
+    this.#report = 'none';
+    if (isOutdated) void this.#reportLoad();
+  }
+}

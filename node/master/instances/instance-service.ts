@@ -1,0 +1,109 @@
+/** The master's end of the messages from routers and from the nodes of instances. It also commits usage in batches. */
+import { supports } from '../../../protocols/schema/features.ts';
+import type { Instance } from '../../../protocols/schema/instance.ts';
+import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import { UsageBatch } from '../../invoke/usage-batch.ts';
+import type { Cancel, Logger } from '../../lib/ports.ts';
+import { isTenant } from '../access/tenant-service.ts';
+import type { Dispatcher } from '../runs/dispatcher.ts';
+import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';
+import { InstanceLedger, type LedgerDependencies } from './ledger.ts';
+
+const USAGE_COMMIT_MS = 5_000;
+
+const OK: ControlResponse = { type: 'ok' };
+const STALE: ControlResponse = {
+  type: 'refused',
+  code: 'STALE',
+  message: 'the instance has another generation, state or node',
+};
+
+export interface InstanceServiceDependencies
+  extends Omit<AutoscalerDependencies, 'ledger'>,
+    LedgerDependencies {
+  readonly dispatcher: Pick<Dispatcher, 'orderFor'>;
+  readonly logger: Logger;
+}
+
+export class InstanceService {
+  readonly #deps: InstanceServiceDependencies;
+  readonly #ledger: InstanceLedger;
+  readonly #autoscaler: Autoscaler;
+  readonly #usage = new UsageBatch();
+  #stops: Cancel[] = [];
+
+  constructor(dependencies: InstanceServiceDependencies) {
+    this.#deps = dependencies;
+    this.#ledger = new InstanceLedger(dependencies);
+    this.#autoscaler = new Autoscaler({ ...dependencies, ledger: this.#ledger });
+  }
+
+  /** Call this before the scheduler places anything, so that it knows the reservations of existing instances. */
+  start(): void {
+    this.#stops = [
+      this.#ledger.start(),
+      ...this.#autoscaler.start(),
+      this.#deps.clock.every(USAGE_COMMIT_MS, () => this.#commitUsage()),
+    ];
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  async answer(
+    from: NodeId,
+    request: Extract<ControlRequest, { type: `instance-${string}` }>,
+  ): Promise<ControlResponse> {
+    const { tables } = this.#deps;
+    if (!supports(tables.featureLevel, 'instances')) return STALE;
+    if (request.type === 'instance-load') {
+      for (const each of request.usage) if (isTenant(tables, each.tenant)) this.#usage.add(each);
+      return { type: 'instance-load', shortages: this.#autoscaler.report(from, request.loads) };
+    }
+    const instance = tables.instances.get(request.id);
+    if (instance?.generation !== request.generation || instance.assignment.node !== from) return STALE;
+    if (request.type === 'instance-order') return this.#order(instance);
+    const isDone =
+      request.type === 'instance-unfit'
+        ? await this.#replace(instance, request.reason)
+        : await this.#released(instance);
+    return isDone ? OK : STALE;
+  }
+
+  #order(instance: Instance): ControlResponse {
+    const order = this.#deps.dispatcher.orderFor(instance.spec, instance.assignment);
+    if (order.ok) return { type: 'instance-order', dispatch: order.value };
+    void this.#replace(instance, order.error.message);
+    return { type: 'refused', ...order.error };
+  }
+
+  async #released(instance: Instance): Promise<boolean> {
+    if (instance.state !== 'draining' && instance.state !== 'releasing') return false;
+    const scaler = this.#autoscaler.scalerOf(instance.spec.taskId);
+    scaler?.released();
+    const isDone = await (instance.state === 'draining'
+      ? this.#ledger.remove(instance)
+      : this.#ledger.update(instance, { state: 'idle', isAllocated: false }));
+    if (isDone && scaler !== undefined && this.#stops.length > 0) this.#autoscaler.reconsider([scaler]);
+    return isDone;
+  }
+
+  async #replace(instance: Instance, reason: string): Promise<boolean> {
+    const { spec, assignment, state } = instance;
+    if (state === 'draining' || this.#ledger.isChanging(instance)) return false;
+    this.#deps.logger.warn({ instance: spec.id, node: assignment.node, reason }, 'instance cannot start');
+    this.#autoscaler.scalerOf(spec.taskId)?.avoid(assignment.node, reason);
+    return this.#ledger.update(instance, { state: 'draining' });
+  }
+
+  /** Accounts exist only in a cluster that has tenants. */
+  #commitUsage(): void {
+    const { tables, propose, clock } = this.#deps;
+    const usage = this.#usage.take().filter(({ tenant }) => isTenant(tables, tenant));
+    if (tables.tenants.isEmpty) return;
+    if (usage.length > 0 || tables.instances.all().some(({ isAllocated }) => isAllocated))
+      void propose({ type: 'call-usage', usage, atMs: clock.nowMs() });
+  }
+}

@@ -1,0 +1,34 @@
+/** Which nodes with instances are unresponsive or leaving, as of the last review. Pure. */
+import type { Instance } from '../../../protocols/schema/instance.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
+import type { Situation } from './scale-down.ts';
+
+/** Idle instances are not limited by capacity, so a mistyped minimum needs a bound of its own. */
+const IDLE_PER_CPU = 8;
+
+export class NodeConditions {
+  /** The largest minimum that is honoured for one function. */
+  mostIdle = 0;
+  #silentSinceMs = new Map<NodeId, number>();
+  #takesRuns = new Map<NodeId, boolean>();
+  #nowMs = 0;
+
+  /** @param domains the offers of all responsive members */
+  update(domains: readonly DomainOffer[], instances: readonly Instance[], nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#takesRuns = new Map(domains.map(({ node, takesRuns }) => [node, takesRuns !== false]));
+    this.mostIdle = IDLE_PER_CPU * domains.reduce((sum, { cpus }) => sum + cpus, 0);
+    const silent = instances
+      .map(({ assignment }) => assignment.node)
+      .filter((node) => !this.#takesRuns.has(node));
+    this.#silentSinceMs = new Map(silent.map((node) => [node, this.#silentSinceMs.get(node) ?? nowMs]));
+  }
+
+  of(node: NodeId): Pick<Situation, 'silentMs' | 'mustLeave'> {
+    return {
+      silentMs: this.#nowMs - (this.#silentSinceMs.get(node) ?? this.#nowMs),
+      mustLeave: this.#takesRuns.get(node) === false,
+    };
+  }
+}

@@ -1,0 +1,43 @@
+/** Prometheus metrics of the direct invocations that enter at this node. Their labels name the functions of all tenants. */
+import { LRUCache } from 'lru-cache';
+import { Counter, Histogram, Registry } from 'prom-client';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { FinishedCall } from '../invoke/types.ts';
+
+/** Bounds the number of series. The least recently called function loses its own. */
+const MAX_FUNCTIONS = 500;
+const OUTCOMES = ['success', 'error', 'rejected'] as const;
+
+export class InvocationMetrics {
+  readonly registry = new Registry();
+  readonly #latency = new Histogram({
+    name: 'fsched_invocation_duration_seconds',
+    help: 'Latency of direct invocations, including queueing and cold starts.',
+    labelNames: ['tenant', 'function', 'outcome'],
+    buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10, 60],
+    registers: [this.registry],
+  });
+  readonly #coldStarts = new Counter({
+    name: 'fsched_invocation_cold_starts_total',
+    help: 'Direct invocations that were the first call of their process.',
+    labelNames: ['tenant', 'function'],
+    registers: [this.registry],
+  });
+  readonly #functions = new LRUCache<string, Record<'tenant' | 'function', string>>({
+    max: MAX_FUNCTIONS,
+    dispose: (labels) => {
+      this.#coldStarts.remove(labels);
+      for (const outcome of OUTCOMES) this.#latency.remove({ ...labels, outcome });
+    },
+  });
+
+  observe({ task, answer, latencyMs }: FinishedCall): void {
+    const tenant = tenantOf(task);
+    const labels = { tenant, function: task.name };
+    const key = `${tenant} ${task.name}`;
+    if (this.#functions.get(key) === undefined) this.#functions.set(key, labels);
+    const outcome = !answer.ok ? 'rejected' : answer.value.type === 'value' ? 'success' : 'error';
+    this.#latency.observe({ tenant, function: task.name, outcome }, latencyMs / 1000);
+    if (answer.ok && answer.value.coldStartMs !== undefined) this.#coldStarts.inc(labels);
+  }
+}

@@ -1,0 +1,136 @@
+/** Invokes a handler: directly on a resident instance, or as a durable run if the request needs one. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
+import { isTerminal } from '../../../protocols/schema/run.ts';
+import { invokeByName } from '../../invoke/invoke-by-name.ts';
+import { ApiError, unwrap } from '../errors.ts';
+import { traceOf } from '../request-trace.ts';
+import { Event, InvokeAnswer, InvokeFailure, InvokeParams, InvokeQuery } from '../schemas/deployments.ts';
+import { Accepted } from '../schemas/execution.ts';
+import { masterErrors, toMs } from '../schemas/fields.ts';
+import { qualify, reachOf } from '../tenancy.ts';
+import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { type App, clientSignal, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
+import { accept } from './execution.ts';
+
+type InvokeRequest = FastifyRequest<{
+  Params: Static<typeof InvokeParams>;
+  Querystring: Static<typeof InvokeQuery>;
+}>;
+
+const JSON_TYPE = 'application/json; charset=utf-8';
+const EMPTY_EVENT = Buffer.from('{}');
+
+/** Also called before the query is validated. */
+function needsRun(request: FastifyRequest): boolean {
+  const { headers } = request;
+  const { durable = false, max_slowdown, time_limit_seconds } = request.query as Record<string, unknown>;
+  if ((headers['idempotency-key'] ?? max_slowdown ?? time_limit_seconds) !== undefined) return true;
+  return String(durable) !== 'false' || (headers.prefer !== undefined && patienceOf(request) !== null);
+}
+
+export function invokeRoutes(app: App, context: RouteContext & { readonly newKey: () => string }): void {
+  const isDirect = (request: FastifyRequest): boolean =>
+    context.backend.invoker.isSupported && !needsRun(request);
+  app.route({
+    method: 'POST',
+    url: '/functions/:name/invoke',
+    bodyLimit: MAX_EVENT_BYTES,
+    config: { repeatable: true, scope: 'submit', isDirect },
+    schema: {
+      operationId: 'invokeFunction',
+      tags: ['execution'],
+      summary: 'Invoke a handler',
+      description:
+        'Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs.',
+      params: InvokeParams,
+      querystring: InvokeQuery,
+      body: Event,
+      response: {
+        200: InvokeAnswer,
+        202: Accepted,
+        307: StillWaiting,
+        422: InvokeFailure,
+        ...masterErrors(404, 409),
+      },
+    },
+    handler: (request, reply) =>
+      isDirect(request)
+        ? invokeDirectly(request, reply, context.newKey(), context)
+        : invokeDurably(request, reply, context),
+  });
+}
+
+async function invokeDirectly(
+  request: InvokeRequest,
+  reply: FastifyReply,
+  requestId: string,
+  { backend }: RouteContext,
+): Promise<unknown> {
+  const { body, bodyText, params, query } = request;
+  // The body stays in bytes unless it had to be converted from another encoding.
+  const event = Buffer.isBuffer(body) ? body : bodyText === null ? EMPTY_EVENT : Buffer.from(bodyText);
+  if (event.length > MAX_EVENT_BYTES)
+    throw new ApiError('TOO_LARGE', `the event exceeds ${MAX_EVENT_BYTES} bytes as UTF-8`);
+  const call = { requestId, event, wantsLogTail: query.logs === true, ...traceOf(request) };
+  reply.header('fsched-request-id', requestId);
+  const { task, result } = unwrap(
+    await invokeByName(backend.invoker, qualify(request, params.name), call, () => reply.raw.destroyed),
+  );
+  const coldStart =
+    result.coldStartMs === undefined ? '' : `, cold-start;dur=${result.coldStartMs.toFixed(1)}`;
+  reply
+    .header('fsched-version', task.version)
+    .header('server-timing', `handler;dur=${result.durationMs.toFixed(3)}${coldStart}`);
+  if (result.logTail !== undefined)
+    reply.header('fsched-log-tail', Buffer.from(result.logTail).toString('base64'));
+  if (result.type === 'value') {
+    reply.type(JSON_TYPE);
+    return result.value;
+  }
+  const { failure, error } = result;
+  reply.code(422);
+  return {
+    code: 'UNPROCESSABLE',
+    message: `${error.type}: ${error.message}`,
+    request_id: requestId,
+    failure,
+    exception: error,
+  };
+}
+
+async function invokeDurably(
+  request: InvokeRequest,
+  reply: FastifyReply,
+  { backend, clock }: RouteContext,
+): Promise<unknown> {
+  const submitted = await backend.submit({
+    tenant: reachOf(request).own,
+    functionName: request.params.name,
+    requiresHandler: true,
+    parameters: request.bodyText?.trim() ?? null,
+    secrets: [],
+    maxSlowdown: request.query.max_slowdown ?? null,
+    timeLimitMs: toMs(request.query.time_limit_seconds),
+    idempotencyKey: idempotencyKey(request),
+    ...traceOf(request),
+  });
+  const { id } = unwrap(submitted).spec;
+  reply.header('fsched-run-id', id);
+  const preferredMs = patienceOf(request);
+  const { run, value } = unwrap(
+    await backend.awaitRun(id, limitWait(request, preferredMs, clock), clientSignal(reply)),
+  );
+  if (!isTerminal(run)) return preferredMs === null ? redirectToWait(reply, id) : accept(run, reply);
+  if (run.state !== 'succeeded') {
+    const exception = run.result?.exception;
+    const message = run.error ?? `run ${id} ${run.state}`;
+    return reply
+      .code(422)
+      .send({ code: 'UNPROCESSABLE', message, run_id: id, ...(exception && { exception }) });
+  }
+  if (value == null)
+    throw new ApiError('UNAVAILABLE', `run ${id} succeeded, but no reachable node has its return value`);
+  return reply.type(JSON_TYPE).send(value);
+}

@@ -1,0 +1,39 @@
+/**
+ * Every node resolves function names from its own copy of the state. A deploy or delete therefore responds only when the
+ * reachable members have applied it, so that the client's next call gets the new version at any node.
+ */
+import { supports } from '../../protocols/schema/features.ts';
+import type { Consensus } from '../consensus/types.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock } from '../lib/ports.ts';
+import type { Mesh } from '../mesh/types.ts';
+import type { Tables } from '../state/tables.ts';
+import type { ApplyResult } from '../state/types.ts';
+
+const TIMEOUT_MS = 2_000;
+const POLL_MS = 5;
+
+interface PropagationDependencies {
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
+  readonly tables: Pick<Tables, 'members' | 'featureLevel'>;
+  readonly mesh: Pick<Mesh, 'call'>;
+  readonly clock: Clock;
+}
+
+export async function propagate({ consensus, tables, mesh }: PropagationDependencies): Promise<void> {
+  if (!supports(tables.featureLevel, 'instances')) return;
+  const request = { type: 'await-applied', index: consensus.status().commitIndex } as const;
+  await Promise.all(tables.members().map(({ id }) => mesh.call(id, request, { timeoutMs: TIMEOUT_MS })));
+}
+
+export async function awaitApplied(
+  index: number,
+  { consensus, clock }: Pick<PropagationDependencies, 'consensus' | 'clock'>,
+): Promise<void> {
+  for (
+    let waitedMs = 0;
+    waitedMs < TIMEOUT_MS && consensus.status().appliedIndex < index;
+    waitedMs += POLL_MS
+  )
+    await pause(clock, POLL_MS);
+}

@@ -1,0 +1,44 @@
+import type { Stream } from '@libp2p/interface';
+import { type Call, type CallResult, NODE_LOST, notStarted } from '../schema/invocation.ts';
+import { encode, readMessage } from '../wire/codec.ts';
+import { asWireError } from '../wire/error.ts';
+import { StreamReader } from '../wire/reader.ts';
+import { batchWriter, InvokeRequest, InvokeResponse, MAX_FRAME_BYTES, type Soon } from './index.ts';
+
+/** The calling end of one stream. */
+export class InvokeClient {
+  readonly #stream: Stream;
+  readonly #send: (message: Uint8Array) => void;
+  readonly #pending = new Map<number, (result: CallResult) => void>();
+  #nextId = 0;
+  /** Resolves when the stream has ended. */
+  readonly closed: Promise<void>;
+
+  constructor(stream: Stream, soon: Soon) {
+    this.#stream = stream;
+    this.#send = batchWriter(stream, soon);
+    this.closed = this.#read();
+  }
+
+  async call(taskId: string, call: Call): Promise<CallResult> {
+    if (this.#stream.status !== 'open') return notStarted('the connection to its node is closed');
+    const id = this.#nextId++;
+    this.#send(encode(InvokeRequest, { id, taskId, call }));
+    return new Promise((resolve) => this.#pending.set(id, resolve));
+  }
+
+  async #read(): Promise<void> {
+    const reader = new StreamReader(this.#stream);
+    try {
+      for (;;) {
+        const { id, result } = await readMessage(reader, InvokeResponse, MAX_FRAME_BYTES);
+        this.#pending.get(id)?.(result);
+        this.#pending.delete(id);
+      }
+    } catch (error) {
+      this.#stream.abort(asWireError(error));
+      for (const resolve of this.#pending.values()) resolve(NODE_LOST);
+      this.#pending.clear();
+    }
+  }
+}

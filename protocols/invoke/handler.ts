@@ -1,0 +1,32 @@
+import type { Stream } from '@libp2p/interface';
+import type { Call, CallResult } from '../schema/invocation.ts';
+import type { ByteBudget } from '../wire/budget.ts';
+import { decode, encode } from '../wire/codec.ts';
+import { StreamReader } from '../wire/reader.ts';
+import { finishWriting, writable } from '../wire/writer.ts';
+import { batchWriter, InvokeRequest, InvokeResponse, MAX_FRAME_BYTES, type Soon } from './index.ts';
+
+export interface InvokeHandlerDependencies {
+  readonly soon: Soon;
+  readonly budget: ByteBudget;
+  readonly onCall: (taskId: string, call: Call) => Promise<CallResult>;
+}
+
+/** Serves calls concurrently until the caller ends the stream. @throws WireError */
+export async function serveInvocations(
+  stream: Stream,
+  { soon, budget, onCall }: InvokeHandlerDependencies,
+): Promise<void> {
+  const reader = new StreamReader(stream, budget);
+  const send = batchWriter(stream, soon);
+  for (;;) {
+    // A caller that does not read its responses gets no more calls started.
+    await writable(stream);
+    const bytes = await reader.frame(MAX_FRAME_BYTES);
+    if (bytes === null) return finishWriting(stream);
+    const { id, taskId, call } = decode(InvokeRequest, bytes);
+    onCall(taskId, call)
+      .then((result) => send(encode(InvokeResponse, { id, result })))
+      .catch((error: Error) => stream.abort(error));
+  }
+}

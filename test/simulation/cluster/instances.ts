@@ -1,0 +1,119 @@
+/** Direct invocations during a storm: simulated handler processes, callers at every node, and their invariants. */
+import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';
+import type { Cancel, Clock } from '../../../node/lib/ports.ts';
+import type { Executor } from '../../../node/worker/exec/executor.ts';
+import { fenceOf } from '../../../protocols/schema/instance.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { isPlaced } from '../../../protocols/schema/run.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { FakeResident } from '../../support/fake-resident.ts';
+import { Violation } from '../checker.ts';
+import type { Prng } from '../prng.ts';
+import type { WholeNode } from './node.ts';
+
+export const HANDLERS = [
+  handlerTask('free', { idleTimeoutMs: 2_000 }),
+  { ...handlerTask('limited', { idleTimeoutMs: 2_000 }), maxRunning: 1 },
+];
+
+/** The handler processes of one node. They echo their event after a while, and sometimes crash. */
+export class SimulatedHandlers {
+  readonly #processes: FakeResident[] = [];
+  readonly launch: NonNullable<Executor['launchResident']>;
+
+  constructor(clock: Clock, random: Prng, onStart: (requestId: string) => void) {
+    this.launch = async (...launched) => {
+      const process = new FakeResident(...launched);
+      process.onCall = (id, event) => {
+        onStart(id);
+        clock.after(random.between(1, 150), () => (random.chance(0.01) ? process.exit() : process.write(id, 'value', event)));
+      };
+      process.write('-', 'ready');
+      this.#processes.push(process);
+      return succeed(process);
+    };
+  }
+
+  get alive(): number {
+    return this.#processes.filter(({ state }) => state !== 'ended').length;
+  }
+}
+
+export class Callers {
+  /** Calls that returned their own event. */
+  answered = 0;
+  violation: Violation | null = null;
+  readonly #random: Prng;
+  readonly #nodes: () => readonly WholeNode[];
+  readonly #started = new Set<string>();
+  readonly #refused = new Set<string>();
+  readonly #open = new Map<string, WholeNode>();
+  #calls = 0;
+
+  constructor(random: Prng, nodes: () => readonly WholeNode[]) {
+    this.#random = random;
+    this.#nodes = nodes;
+  }
+
+  start(clock: Clock): Cancel {
+    return clock.every(100, () => {
+      const node = this.#random.pick([...this.#nodes()]);
+      node?.clock.run(() => void this.#call(node));
+      for (const each of this.#nodes()) this.#checkWays(each);
+      if (this.#calls % 10 === 0) for (const each of this.#nodes()) void this.#checkFences(each);
+    });
+  }
+
+  started(requestId: string): void {
+    if (this.#started.has(requestId)) this.#fail('a call starts at most once', requestId);
+    if (this.#refused.has(requestId)) this.#fail('a refused call never starts', requestId);
+    this.#started.add(requestId);
+  }
+
+  /** Every call of a living node has ended, and no record, process or allocation is left. */
+  get isQuiet(): boolean {
+    const waiting = new Set(this.#open.values());
+    return this.#nodes().every((node) => !waiting.has(node) && node.tables.instances.all().length === 0 && node.handlers.alive === 0 && node.capacity.runs.length === 0);
+  }
+
+  async #call(node: WholeNode): Promise<void> {
+    const requestId = String(++this.#calls);
+    const { name } = this.#random.pick(HANDLERS);
+    this.#open.set(requestId, node);
+    const answer = await invokeByName(node.invocations, { name, tenant: 'default' }, { requestId, event: Buffer.from(requestId) });
+    this.#open.delete(requestId);
+    if (!answer.ok) {
+      if (this.#started.has(requestId)) this.#fail('a refused call never starts', requestId);
+      this.#refused.add(requestId);
+    } else if (answer.value.result.type === 'value') {
+      if (Buffer.from(answer.value.result.value).toString() === requestId) this.answered += 1;
+      else this.#fail('a call gets its own result', requestId);
+    }
+  }
+
+  /** Counts from the records themselves, and not from the sums that the scheduler reads. */
+  #checkWays({ tables, capacity }: WholeNode): void {
+    const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
+    const holders = [...instances, ...tables.activeRuns().filter(isPlaced)];
+    for (const [key, sharing] of Map.groupBy(holders, ({ assignment }) => `${assignment?.node} ${assignment?.domain}`)) {
+      const domain = capacity.domains.find(({ id }) => id === sharing[0]?.assignment?.domain);
+      const ways = sharing.reduce((sum, { spec, assignment }) => sum + (spec.yields ? 0 : (assignment?.ways ?? 0)), 0);
+      const cpus = sharing.filter((each) => 'generation' in each).length;
+      if (domain === undefined || ways > domain.ways || cpus > domain.cpus.length)
+        this.#fail('nothing is allocated twice', `${ways} ways and ${cpus} instances on ${key}`);
+    }
+    if (instances.filter(({ spec }) => spec.taskId === HANDLERS[1]?.id).length > 1) this.#fail('concurrency limits hold', 'two allocated instances');
+  }
+
+  async #checkFences({ master, tables }: WholeNode): Promise<void> {
+    const instance = tables.instances.all().find(({ generation }) => generation > 1);
+    if (master === null || instance === undefined) return;
+    const stale = { ...fenceOf(instance), generation: instance.generation - 1 };
+    const response = await master.control(instance.assignment.node, { type: 'instance-order', ...stale });
+    if (response.type !== 'refused') this.#fail('stale generations are refused', stale.id);
+  }
+
+  #fail(property: string, detail: string): void {
+    this.violation ??= new Violation(property, detail);
+  }
+}
