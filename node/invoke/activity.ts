@@ -1,5 +1,5 @@
 /** Collects the logs and statistics of a function from all members. It needs no master. */
-import pLimit from 'p-limit';
+import pMap from 'p-map';
 import {
   type FunctionLog,
   type FunctionStats,
@@ -96,9 +96,13 @@ export class ClusterActivity implements FunctionActivity {
 
   #collect(request: (member: Member) => ControlRequest): Promise<Collected[]> {
     const { tables, mesh } = this.#deps;
-    return pLimit(PARALLEL_REQUESTS).map(tables.members(), async (member) => {
-      const answer = await mesh.call(member.id, request(member), { timeoutMs: TIMEOUT_MS });
-      return { member, response: answer.ok ? answer.value : null };
-    });
+    return pMap(
+      tables.members(),
+      async (member) => {
+        const answer = await mesh.call(member.id, request(member), { timeoutMs: TIMEOUT_MS });
+        return { member, response: answer.ok ? answer.value : null };
+      },
+      { concurrency: PARALLEL_REQUESTS },
+    );
   }
 }

@@ -23,6 +23,7 @@ import {
   whole,
 } from '../../protocols/schema/fields.ts';
 import { StoredFile } from '../../protocols/schema/files.ts';
+import { InstanceRecord } from '../../protocols/schema/instance.ts';
 import { Member } from '../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../protocols/schema/model.ts';
 import { KeptRun, RunTime } from '../../protocols/schema/run.ts';
@@ -95,6 +96,7 @@ export const Row = Type.Union([
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   row('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   row('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
+  row('instance', { instance: InstanceRecord }),
   row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
 ]);
 export type Row = Value<typeof Row>;

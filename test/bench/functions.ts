@@ -36,7 +36,7 @@ await run(join(venv, 'bin/pip'), ['install', '-r', join(code, 'requirements.txt'
 
 const runIds: (string | null)[] = [];
 const invoke = async () => {
-  const { json, headers } = await user.node.post('/functions/matmul/invoke', { size: SIZE });
+  const { json, headers } = await user.node.post('/functions/matmul/invoke?durable=true', { size: SIZE });
   assert.deepEqual(json, EXPECTED);
   runIds.push(headers.get('fsched-run-id'));
 };

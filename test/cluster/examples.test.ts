@@ -65,7 +65,7 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
     ).length;
 
   async function check({ name, call, size, value }: (typeof CASES)[number]) {
-    const run = await user.json('invoke', name, ...call);
+    const run = await user.json('invoke', '--durable', name, ...call);
     assert.deepEqual(run.result.value ?? JSON.parse(run.result.stdout), value);
     assert.deepEqual([run.mode, run.input_size], ['ASSISTED', size]);
     assert.ok(run.choice.ways >= 1);

@@ -34,11 +34,9 @@ test('the return value is exact, and apart from the logs', async () => {
   assert.equal(stdout, `${event}\n`);
   assert.match(stderr, /a log line/);
   for (const body of [event, 'null', '"$&"', 'false']) {
-    const response = await node.fetch('/functions/echo/invoke', {
-      method: 'POST',
-      body,
-      headers: { 'content-type': 'application/json' },
-    });
+    const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
+    assert.equal(await (await node.fetch('/functions/echo/invoke', request)).text(), body);
+    const response = await node.fetch('/functions/echo/invoke?durable=true', request);
     assert.equal(await response.text(), body);
     const run = await node.fetch(`/runs/${response.headers.get('fsched-run-id')}`);
     assert.ok((await run.text()).includes(`"value":${body}`));
@@ -68,7 +66,7 @@ test('a guessed size gives no prediction and names the field', async () => {
   await deploy('guessed.py', ECHO);
   assert.match(await user.fails(5, 'benchmark', 'guessed', '--event', '{"size":100000}'), /--size-from size/);
   await user.ok('benchmark', 'guessed', '100000', '--event', '{"size":100000}', ...QUICK);
-  const run = await user.json('invoke', 'guessed', '{"size":100000}');
+  const run = await user.json('invoke', '--durable', 'guessed', '{"size":100000}');
   assert.deepEqual([run.choice, run.receipt, run.result.size_guess.field], [null, null, 'size']);
 });
 
@@ -146,6 +144,6 @@ test('mistakes are reported before anything runs', async () => {
   assert.match(await user.fails(5, 'deploy', 'two/a.py', '--network'), /--allow-network/);
   assert.match(await user.fails(2, 'deploy', 'absent'), /ENOENT/);
   assert.match((await user.run('task', 'upload', 'two/a.py')).stderr, /fsched deploy/);
-  assert.equal((await node.post('/functions/a/invoke', {})).status, 422);
+  assert.equal((await (await cluster.master()).post('/functions/a/invoke', {})).status, 409);
   assert.equal((await user.json('runs', '--task', 'a')).total, 0);
 });

@@ -26,7 +26,7 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
     const id = await user.ok('submit', 'slow', '{}');
     const commands = [
       'submit slow {} --wait 2h',
-      'invoke slow {}',
+      'invoke --durable slow {}',
       'run slow 1 --unmeasured',
       `watch ${id}`,
       `logs ${id}`,
@@ -47,7 +47,7 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
     async () => {
       const event = { seconds: 600 };
       for (const [path, body] of [
-        ['/functions/slow/invoke', event],
+        ['/functions/slow/invoke?durable=true', event],
         ['/controller/task/run', { task_id, parameters: event, unmeasured: true }],
       ] as const) {
         const post = (query: string | null) =>

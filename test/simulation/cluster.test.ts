@@ -1,7 +1,7 @@
 /** Whole nodes through storms; more by `npm run simulate -- --nodes --seeds N`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outbreak, storm } from './cluster/storm.ts';
+import { outbreak, storm, stormWithInstances } from './cluster/storm.ts';
 
 test('every run that was accepted ends well, once, whatever befalls whole nodes; and a storm replays exactly', async () => {
   const play = async (): Promise<string> => {
@@ -19,4 +19,9 @@ test('a run of which nodes die is given up, and no other run is lost by it', asy
     const { faults } = await outbreak(seed);
     assert.ok((faults.poison ?? 0) <= 3, JSON.stringify(faults));
   }
+});
+
+test('instances leave no orphan, allocate nothing twice and never repeat a call, through a storm', async () => {
+  const { invoked } = await stormWithInstances(4);
+  assert.ok(invoked > 20, `only ${invoked} calls returned`);
 });

@@ -79,11 +79,12 @@ function runMany(from: number, count: number): boolean {
 
 /** Whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
-  const { storm } = await import('./cluster/storm.ts');
-  let [accepted, raced, overtaken] = [0, 0, 0];
+  const { storm, stormWithInstances } = await import('./cluster/storm.ts');
+  let [accepted, raced, overtaken, invoked] = [0, 0, 0, 0];
   for (let seed = from; seed < from + count; seed++) {
     try {
-      const result = await storm(seed, trace);
+      const result = await (seed % 2 === 0 ? stormWithInstances : storm)(seed, trace);
+      invoked += result.invoked;
       accepted += result.accepted;
       raced += result.raced;
       overtaken += result.overtaken;
@@ -95,7 +96,7 @@ async function runStorms(from: number, count: number, trace?: (line: string) => 
     }
   }
   console.log(
-    `${count} seeds from ${from} held: ${accepted} runs accepted (${raced} raced, ${overtaken} overtaken), and each ended well, once`,
+    `${count} seeds from ${from} held: ${accepted} runs accepted (${raced} raced, ${overtaken} overtaken), and each ended well, once; ${invoked} direct calls returned`,
   );
   return true;
 }

@@ -20,7 +20,7 @@ test('the run page shows the value, exception, files, guessed size and truncatio
   user.write({ 'report.py': HANDLER });
   await user.ok('deploy', 'report.py', '--output', 'report.txt');
   const pageOf = async (event: object): Promise<string> =>
-    `${node.rest}/ui#/runs/${(await node.post('/functions/report/invoke', event)).headers.get('fsched-run-id')}`;
+    `${node.rest}/ui#/runs/${(await node.post('/functions/report/invoke?durable=true', event)).headers.get('fsched-run-id')}`;
   await using browser = await launchBrowser();
   const { page, complaints } = await visit(browser, await pageOf({ width: 200 }), node.apiToken);
   assert.match(

@@ -26,7 +26,9 @@ export class SimulatedHandlers {
       const process = new FakeResident(...launched);
       process.onCall = (id, event) => {
         onStart(id);
-        clock.after(random.between(1, 150), () => (random.chance(0.01) ? process.exit() : process.write(id, 'value', event)));
+        clock.after(random.between(1, 150), () =>
+          random.chance(0.01) ? process.exit() : process.write(id, 'value', event),
+        );
       };
       process.write('-', 'ready');
       this.#processes.push(process);
@@ -73,14 +75,24 @@ export class Callers {
   /** Every call of a living node has ended, and no record, process or allocation is left. */
   get isQuiet(): boolean {
     const waiting = new Set(this.#open.values());
-    return this.#nodes().every((node) => !waiting.has(node) && node.tables.instances.all().length === 0 && node.handlers.alive === 0 && node.capacity.runs.length === 0);
+    return this.#nodes().every(
+      (node) =>
+        !waiting.has(node) &&
+        node.tables.instances.all().length === 0 &&
+        node.handlers.alive === 0 &&
+        node.capacity.runs.length === 0,
+    );
   }
 
   async #call(node: WholeNode): Promise<void> {
     const requestId = String(++this.#calls);
     const { name } = this.#random.pick(HANDLERS);
     this.#open.set(requestId, node);
-    const answer = await invokeByName(node.invocations, { name, tenant: 'default' }, { requestId, event: Buffer.from(requestId) });
+    const answer = await invokeByName(
+      node.invocations,
+      { name, tenant: 'default' },
+      { requestId, event: Buffer.from(requestId) },
+    );
     this.#open.delete(requestId);
     if (!answer.ok) {
       if (this.#started.has(requestId)) this.#fail('a refused call never starts', requestId);
@@ -95,14 +107,21 @@ export class Callers {
   #checkWays({ tables, capacity }: WholeNode): void {
     const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
     const holders = [...instances, ...tables.activeRuns().filter(isPlaced)];
-    for (const [key, sharing] of Map.groupBy(holders, ({ assignment }) => `${assignment?.node} ${assignment?.domain}`)) {
+    for (const [key, sharing] of Map.groupBy(
+      holders,
+      ({ assignment }) => `${assignment?.node} ${assignment?.domain}`,
+    )) {
       const domain = capacity.domains.find(({ id }) => id === sharing[0]?.assignment?.domain);
-      const ways = sharing.reduce((sum, { spec, assignment }) => sum + (spec.yields ? 0 : (assignment?.ways ?? 0)), 0);
+      const ways = sharing.reduce(
+        (sum, { spec, assignment }) => sum + (spec.yields ? 0 : (assignment?.ways ?? 0)),
+        0,
+      );
       const cpus = sharing.filter((each) => 'generation' in each).length;
       if (domain === undefined || ways > domain.ways || cpus > domain.cpus.length)
         this.#fail('nothing is allocated twice', `${ways} ways and ${cpus} instances on ${key}`);
     }
-    if (instances.filter(({ spec }) => spec.taskId === HANDLERS[1]?.id).length > 1) this.#fail('concurrency limits hold', 'two allocated instances');
+    if (instances.filter(({ spec }) => spec.taskId === HANDLERS[1]?.id).length > 1)
+      this.#fail('concurrency limits hold', 'two allocated instances');
   }
 
   async #checkFences({ master, tables }: WholeNode): Promise<void> {

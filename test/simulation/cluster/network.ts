@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../node/lib/ports.ts';
 import type { MeshFailure } from '../../../node/mesh/types.ts';
+import { type Call, type CallResult, NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Prng } from '../prng.ts';
@@ -12,6 +13,7 @@ export interface Listener {
   readonly id: string;
   readonly clock: NodeClock;
   onFrame(from: string, frame: Uint8Array): void;
+  onInvoke(taskId: string, call: Call): Promise<CallResult>;
   onCall(from: string, request: ControlRequest): Promise<ControlResponse>;
 }
 
@@ -82,6 +84,21 @@ export class Network {
       this.#carry(from, to, async (listener) => {
         const answer = await listener.onCall(from.id, request);
         this.#carry(listener, from.id, () => resolve(succeed(answer)));
+      });
+    });
+  }
+
+  /** A stream never duplicates a frame. When one is lost, the connection eventually breaks. */
+  invoke(from: Listener, to: string, taskId: string, call: Call): Promise<CallResult> {
+    return new Promise((resolve) => {
+      if (!this.#listeners.has(to)) return resolve(notStarted('simulated'));
+      from.clock.after(CALL_TIMEOUT_MS, () => resolve(NODE_LOST));
+      let isDelivered = false;
+      this.#carry(from, to, async (listener) => {
+        if (isDelivered) return;
+        isDelivered = true;
+        const result = await listener.onInvoke(taskId, call);
+        this.#carry(listener, from.id, () => resolve(result));
       });
     });
   }

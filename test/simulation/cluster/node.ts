@@ -6,6 +6,7 @@
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
 import { deliverReport, deliverStarted, fetchPart, RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { RunHistory } from '../../../node/history/run-history.ts';
+import { Invocations } from '../../../node/invoke/invocations.ts';
 import type { Logger, Random } from '../../../node/lib/ports.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
@@ -26,6 +27,7 @@ import { CurveFitHost } from '../../support/curve-fit-host.ts';
 import { type MemoryDisk, MemoryLogStore } from '../../support/memory-log-store.ts';
 import { FakeLauncher } from '../../unit/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
+import { SimulatedHandlers } from './instances.ts';
 import type { Listener, Network } from './network.ts';
 import { NodeClock } from './node-clock.ts';
 import { SimulatedPrograms } from './programs.ts';
@@ -69,6 +71,7 @@ export interface World {
   readonly gossip: (notice: CapacityNotice) => void;
   /** A node runs what machines die of. */
   readonly onPoison: (node: string) => void;
+  readonly onCallStart: (requestId: string) => void;
 }
 
 export class WholeNode implements Listener {
@@ -78,6 +81,8 @@ export class WholeNode implements Listener {
   readonly board: CapacityBoard;
   readonly consensus: ConsensusDriver<ApplyResult>;
   readonly programs: SimulatedPrograms;
+  readonly handlers: SimulatedHandlers;
+  readonly invocations: Invocations;
   readonly #world: World;
   readonly #store: MemoryLogStore;
   readonly #worker: Worker;
@@ -148,7 +153,8 @@ export class WholeNode implements Listener {
       logger,
     });
     this.programs = new SimulatedPrograms(id, clock, random, () => world.onPoison(id));
-    const launcher = new FakeLauncher();
+    this.handlers = new SimulatedHandlers(clock, random, world.onCallStart);
+    const launcher = Object.assign(new FakeLauncher(), { launchResident: this.handlers.launch });
     launcher.launch = this.programs.launch;
     this.#worker = new Worker(
       {},
@@ -167,6 +173,15 @@ export class WholeNode implements Listener {
         deliverReport: (report) => deliverReport(report, common),
       },
     );
+    this.invocations = new Invocations({
+      ...common,
+      mesh: { ...mesh, invoke: (...call) => network.invoke(this, ...call) },
+      leader: () => consensus.status().leader,
+      // Digests are not simulated.
+      staleMs: () => (consensus.status().leader === null ? null : 0),
+      residents: this.#worker.residents,
+      sizeOf: () => null,
+    });
     const refused: ControlResponse = {
       type: 'refused',
       code: 'NO_KEY',
@@ -176,6 +191,7 @@ export class WholeNode implements Listener {
       ...common,
       master: () => this.master,
       worker: this.#worker,
+      invocations: this.invocations,
       keys: { keep: async () => refused, give: () => refused },
       log: { level: 'silent' },
       meetTwin: () => {},
@@ -190,6 +206,7 @@ export class WholeNode implements Listener {
     node.clock.every(1, () => node.#syncNowAndThen());
     await node.consensus.start();
     node.#seat.start();
+    node.invocations.start();
     node.clock.every(1000, () => node.tell());
     node.tell();
     return node;
@@ -198,6 +215,12 @@ export class WholeNode implements Listener {
   get master(): Master | null {
     return this.#seat.master;
   }
+
+  get capacity() {
+    return this.#worker.capacity();
+  }
+
+  onInvoke: Listener['onInvoke'] = (taskId, call) => this.invocations.serve(taskId, call);
 
   onFrame(from: string, frame: Uint8Array): void {
     this.consensus.receive(from, frame);
@@ -212,7 +235,7 @@ export class WholeNode implements Listener {
     this.#sequence += 1;
     const { runs, domains } = this.#worker.capacity();
     const start = { startedAtMs: this.#startedAtMs, featureLevel: SUPPORTED_LEVEL } as const;
-    const notice = { ...start, sequence: this.#sequence, runs, domains };
+    const notice = { ...start, sequence: this.#sequence, runs, domains, platforms: { python: 'simulated' } };
     this.#world.gossip(noticeOf(this.id, notice));
   }
 

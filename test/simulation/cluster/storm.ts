@@ -2,6 +2,7 @@
  * Whole nodes under one seed: a cluster is founded and grows, clients submit runs and read them while nodes crash, stand
  * still and lose each other; then there is peace, in which every accepted run has to end well, once.
  */
+
 import { encodeCommand } from '../../../node/state/commands.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../protocols/schema/run.ts';
@@ -13,6 +14,7 @@ import { TASK } from '../../unit/state/fixtures.ts';
 import { Violation } from '../checker.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Clients } from './clients.ts';
+import { Callers, HANDLERS } from './instances.ts';
 import { FAIR, Network } from './network.ts';
 import { WholeNode, type World } from './node.ts';
 import { POISON } from './programs.ts';
@@ -26,6 +28,8 @@ const MOST_AHEAD_MS = 5_000;
 
 export interface StormResult {
   readonly accepted: number;
+  /** Direct invocations that returned their value. */
+  readonly invoked: number;
   /** Attempts that came to nothing. */
   readonly repeated: number;
   /** Runs that got a second attempt while the first took too long, and those of them that it has ended. */
@@ -41,6 +45,16 @@ export async function storm(seed: number, trace: (line: string) => void = () => 
   const cluster = new Cluster(seed, trace);
   await cluster.found();
   return cluster.play();
+}
+
+/** A storm in which handlers are also invoked directly. @throws Violation */
+export async function stormWithInstances(
+  seed: number,
+  trace: (line: string) => void = () => {},
+): Promise<StormResult> {
+  const cluster = new Cluster(seed, trace);
+  await cluster.found();
+  return cluster.play(() => cluster.invokeDuringStorm());
 }
 
 /** In fair weather, but for one run of which each node dies that starts it. @throws Violation */
@@ -60,6 +74,7 @@ class Cluster {
   readonly #nodes = new Map<string, WholeNode>();
   /** Of nodes that are dead at the moment. */
   readonly #disks = new Map<string, MemoryDisk>();
+  readonly #callers: Callers;
   readonly #said = new Set<string>();
   readonly #faults: Record<string, number> = {};
   readonly #trace: (line: string) => void;
@@ -71,7 +86,9 @@ class Cluster {
     this.#network = new Network(this.#clock, random.fork());
     this.#ids = Array.from({ length: random.pick([3, 4, 5]) }, (_, at) => peerId(`N${at + 1}`));
     this.#ahead = new Map(this.#ids.map((id) => [id, random.between(0, MOST_AHEAD_MS)]));
+    this.#callers = new Callers(prng(seed).fork(), () => [...this.#nodes.values()]);
     this.#world = {
+      onCallStart: (requestId) => this.#callers.started(requestId),
       clock: this.#clock,
       network: this.#network,
       random: random.fork(),
@@ -115,8 +132,22 @@ class Cluster {
     for (const id of [...this.#disks.keys()]) await this.#start(id);
     await this.#clock.pass(3_000);
     clients.stop();
+    if (this.#callers.violation !== null) throw this.#callers.violation;
+    await this.#until('end of all calls and instances', () => this.#callers.isQuiet, PEACE_MS);
+    if (this.#callers.violation !== null) throw this.#callers.violation;
     await this.#until('end of all runs', () => this.#isIdle(), PEACE_MS);
     return this.#judge(clients);
+  }
+
+  async invokeDuringStorm(): Promise<void> {
+    const master = [...this.#nodes.values()].find((node) => node.master !== null);
+    for (const task of HANDLERS)
+      await this.#during(
+        Promise.resolve(master?.consensus.propose(encodeCommand({ type: 'task-create', task }))),
+      );
+    const stop = this.#callers.start(this.#clock);
+    await this.#storm();
+    stop();
   }
 
   async #storm(): Promise<void> {
@@ -180,7 +211,15 @@ class Cluster {
     const fingerprints = new Set([...this.#nodes.values()].map(({ tables }) => tables.fingerprint()));
     if (fingerprints.size > 1) throw new Violation('tables are equal', [...fingerprints].join(' '));
     const accepted = history.accepted.length;
-    return { accepted, repeated, raced, overtaken, faults: this.#faults, digest: [...fingerprints].join() };
+    return {
+      accepted,
+      invoked: this.#callers.answered,
+      repeated,
+      raced,
+      overtaken,
+      faults: this.#faults,
+      digest: [...fingerprints].join(),
+    };
   }
 
   #isIdle(): boolean {

@@ -72,6 +72,11 @@ export class MemoryShelf implements BlobShelf {
 
 /** Handlers whose answers a test may replace, and what they were told. */
 export class Recorder implements MeshHandlers {
+  onInvoke: MeshHandlers['onInvoke'] = async (_taskId, { event }) => ({
+    type: 'value',
+    value: event,
+    durationMs: 0,
+  });
   /** Takes whatever is pushed. */
   pushGate: PushGate = { refuse: async () => null, settle: () => {} };
   readonly frames: { from: string; frame: Uint8Array }[] = [];

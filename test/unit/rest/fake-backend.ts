@@ -84,6 +84,8 @@ const viewOf = (name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Tenant
   ways: 2,
   queued: 3,
   storedBytes: 4,
+  calls: 0,
+  callMs: 0,
   endedRuns: 5,
   wayMs: 6000,
   wayMsToday: 7500,

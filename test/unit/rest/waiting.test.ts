@@ -9,7 +9,7 @@ import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
 test('by default, only an HTTP/1.0 request to a route without released clients is limited', async (t) => {
-  const [invoke, submit] = ['/functions/f/invoke', '/submit?wait=300'];
+  const [invoke, submit] = ['/functions/f/invoke?durable=true', '/submit?wait=300'];
   for (const [proxyTimeout, version, path, waitMs] of [
     ['auto', '1.0', invoke, 45_000],
     ['auto', '1.0', submit, 300_000],

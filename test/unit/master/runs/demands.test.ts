@@ -47,6 +47,7 @@ test('waiting runs come before a demand', async () => {
   const { scheduler, tables, apply } = setUp();
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 10 }));
   apply(finish('r1'));
+  scheduler.demands.placeRuns();
   assert.deepEqual([scheduler.demands.place(instance('i1')), tables.run('r2')?.state], [null, 'assigned']);
 });
 
