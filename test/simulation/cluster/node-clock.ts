@@ -16,7 +16,7 @@ export class NodeClock implements Clock {
   }
 
   nowMs(): number {
-    return this.#world.nowMs() + this.#aheadMs;
+    return Math.floor(this.#world.nowMs()) + this.#aheadMs;
   }
 
   monotonicMs(): number {
