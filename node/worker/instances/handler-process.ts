@@ -62,7 +62,7 @@ export class HandlerProcess {
   #process: ResidentProcess | null = null;
   #cancelFreeze: Cancel | null = null;
 
-  /** `order.runId` names the process. The caller must acquire it at once. */
+  /** `order.runId` names the process. Until it is acquired, it may be evicted. */
   constructor(order: Dispatch, placement: Placement, dependencies: ProcessDependencies) {
     const { clock } = dependencies;
     const createdAtMs = clock.monotonicMs();

@@ -40,6 +40,7 @@ export class ResidentInstance implements Resident, Owner {
   readonly #owned = new Set<HandlerProcess>();
   readonly #initLimits = new Map<HandlerProcess, Cancel>();
   #order: Dispatch;
+  #isNew = true;
   #held: { readonly allocation: Allocation; readonly leaveDomain: () => void } | null = null;
   #current: HandlerProcess | null = null;
   /** Pending while an adopted process moves into the partition. */
@@ -118,7 +119,13 @@ export class ResidentInstance implements Resident, Owner {
   async #reallocate(order: Dispatch | null): Promise<string | null> {
     const { createAllocation, company, pool } = this.#deps;
     await this.#release();
-    if (order === null) return null;
+    const isFirst = this.#isNew;
+    this.#isNew = false;
+    if (order === null) {
+      // An instance that starts idle loads its handler in advance.
+      if (isFirst) this.#obtain();
+      return null;
+    }
     if (this.#closed.signal.aborted) return CLOSED;
     const allocation = createAllocation(order);
     const refusal = await allocation.acquireWays();
