@@ -1,6 +1,6 @@
-/** What a node says of its endpoints, said for who types commands. */
+/** Replaces the endpoints that a server message mentions with the equivalent commands, whatever the wording around them. */
 
-/** By endpoint: what shows the same. */
+/** The command that shows the same as GET on each path. */
 const COMMANDS: Readonly<Record<string, string>> = {
   arrays: 'array list',
   cluster: 'members',
@@ -15,15 +15,11 @@ const COMMANDS: Readonly<Record<string, string>> = {
 };
 
 const ENDPOINT = new RegExp(
-  `(?<![\\w/.])(?:GET )?/(${Object.keys(COMMANDS).join('|')})(?:/([0-9a-f]{32}))?(?![\\w/])`,
+  `(?<![\\w/.]|(?:POST|PUT|DELETE) )(?:GET )?/(${Object.keys(COMMANDS).join('|')})(?:/([0-9a-f]{32}))?(?![\\w/])`,
   'g',
 );
 
 export const inOwnWords = (message: string): string =>
   message
     .replace(ENDPOINT, (_, path: string, id?: string) => `"fsched ${COMMANDS[path]}${id ? ` ${id}` : ''}"`)
-    .replace('to /controller/task/new', 'with "fsched task upload FILE"')
-    .replace(
-      'send the header "Authorization: Bearer TOKEN" with',
-      'give --api-token-file, or FSCHED_API_TOKEN,',
-    );
+    .replaceAll('POST /controller/task/new', '"fsched task upload FILE"');

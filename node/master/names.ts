@@ -40,7 +40,7 @@ export function resolveWebhook(
 }
 
 const REMEDIES = {
-  function: 'deploy it, or upload its file to /controller/task/new first',
+  function: 'deploy it, or upload its file with POST /controller/task/new first',
   schedule: 'GET /schedules lists them',
   webhook: 'GET /webhooks lists them',
 } as const;

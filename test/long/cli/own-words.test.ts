@@ -13,9 +13,10 @@ test('what a node says of endpoints is said of commands', () => {
     [`it timed out; see /runs/${ID}`, `it timed out; see "fsched runs ${ID}"`],
     ['x is no member; see /cluster/workers', 'x is no member; see "fsched members"'],
     [
-      'there is no function "f"; upload its file to /controller/task/new first',
+      'there is no function "f"; upload its file with POST /controller/task/new first',
       'there is no function "f"; upload its file with "fsched task upload FILE" first',
     ],
+    ['create one with POST /tokens', 'create one with POST /tokens'],
     ['see /srv/runs and /runs/now', 'see /srv/runs and /runs/now'],
   ] as const)
     assert.equal(inOwnWords(said), shown);
