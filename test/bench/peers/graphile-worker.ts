@@ -10,7 +10,7 @@ import { AT_ONCE, type System } from './system.ts';
 import { CACHE, findProgram, runStep } from './tools.ts';
 
 const ENVIRONMENT = join(CACHE, 'graphile-worker');
-const PACKAGE = join(ENVIRONMENT, 'node_modules', 'graphile-worker');
+export const PACKAGE = join(ENVIRONMENT, 'node_modules', 'graphile-worker');
 const DEBIAN = '/usr/lib/postgresql';
 
 interface WorkerUtils {
@@ -28,7 +28,7 @@ function findPostgres(program: string): string | null {
 }
 
 /** By a socket in its directory only. It refuses to be root, and is then the user that Debian made for it. */
-async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
+export async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
   const directory = await temporaryDirectory(stack, 'postgres');
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }));
   const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : {};
