@@ -146,7 +146,10 @@ export interface NeedsFlags {
 export const withNeedsOptions = (command: Command): Command =>
   command
     .option('--memory <size>', 'memory that is kept for a run, such as 2GiB; it may use no more')
-    .option('--cpus <n>', 'CPUs reserved for a run, and its CPU limit (default: 1 reserved, no limit)');
+    .option(
+      '--cpus <n>',
+      'CPU reservation and limit of a run, such as 2 or 0.1 (default: 1 reserved, no limit)',
+    );
 
 /** The parser of a repeatable option. */
 export const collect = (value: string, before: readonly string[] = []): readonly string[] => [
@@ -164,7 +167,7 @@ export const flagOf = <T>(
 /** As the fields of a request. */
 export const needsOf = ({ memory, cpus }: NeedsFlags): Pick<Submission, 'memory_bytes' | 'cpus'> => ({
   memory_bytes: flagOf('--memory', memory, sizeBytes),
-  cpus: flagOf('--cpus', cpus, wholeNumber),
+  cpus: flagOf('--cpus', cpus, cpuCount),
 });
 
 /** When and where a run is to be carried out. */
@@ -235,6 +238,12 @@ const exitOrTimeout = (value: string): number | 'timeout' =>
 /** Seconds from now, or the time as it was said, which the node checks. */
 const deadline = (flag: string, value: string): number | string =>
   /^\d{4}-/.test(value) ? value : durationSeconds(flag, value);
+
+function cpuCount(name: string, value: string): number {
+  const parsed = readNumber(value);
+  if (parsed.ok) return parsed.value;
+  throw usage(name, `write a number such as 2 or 0.5, not ${JSON.stringify(value)}`);
+}
 
 function anyWholeNumber(name: string, value: string): number {
   return value.startsWith('-') ? -wholeNumber(name, value.slice(1)) : wholeNumber(name, value);

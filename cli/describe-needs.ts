@@ -2,11 +2,11 @@ import type { Run } from '../client/index.ts';
 import { formatBytes } from './format.ts';
 import type { Pair } from './table.ts';
 
-/** What is kept for runs beside ways, where it is more than a CPU. */
+/** What is kept for runs beside ways, where it is not just one CPU. */
 export function describeNeeds({
   memory_bytes: memory,
   cpus,
 }: Pick<Run, 'memory_bytes' | 'cpus'>): readonly Pair[] {
-  const parts = [...(cpus > 1 ? [`${cpus} CPUs`] : []), ...(memory === null ? [] : [formatBytes(memory)])];
+  const parts = [...(cpus !== 1 ? [`${cpus} CPUs`] : []), ...(memory === null ? [] : [formatBytes(memory)])];
   return parts.length === 0 ? [] : [['kept for it', parts.join(', ')]];
 }

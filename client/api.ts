@@ -60,7 +60,7 @@ export type ArrayRequest = {
   retry_on?: Array<number | "timeout"> | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
   /** Labels that the node must have (`fsched start --label`). */
   requires?: Array<string> | undefined;
@@ -385,7 +385,7 @@ export type DeployRequest = {
   environment?: { [key: string]: string } | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
   /** So many runs of its function there are at a time at most, in the whole cluster. */
   max_running?: number | undefined;
@@ -1670,7 +1670,7 @@ export type Schedule = {
     needs?: {
       /** Memory that is kept for it, bytes. It may use no more. */
       memory_bytes?: number | undefined;
-      /** CPUs that are kept for it. */
+      /** Reserved CPUs, such as 2 or 0.1. */
       cpus?: number | undefined;
     } | undefined;
     requires?: Array<string> | undefined;
@@ -1740,7 +1740,7 @@ export type ScheduleRequest = {
   retry_on?: Array<number | "timeout"> | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
   /** Labels that the node must have (`fsched start --label`). */
   requires?: Array<string> | undefined;
@@ -1790,7 +1790,7 @@ export type Submission = {
   retry_on?: Array<number | "timeout"> | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
   /** Labels that the node must have (`fsched start --label`). */
   requires?: Array<string> | undefined;
@@ -2144,7 +2144,7 @@ export type Upload = {
   } | undefined;
   /** Memory that is kept for it, bytes. It may use no more. */
   memory_bytes?: number | undefined;
-  /** CPUs that are kept for it. */
+  /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
 };
 

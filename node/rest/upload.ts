@@ -194,7 +194,8 @@ function checkEntry(value: unknown): string {
 }
 
 function checkNumber(field: string, value: unknown, schema: TSchema): number {
-  if (/^\d{1,16}$/.test(String(value)) && isValid(schema, Number(value))) return Number(value);
+  const pattern = field === 'cpus' ? /^\d{1,4}(\.\d{1,20})?$/ : /^\d{1,16}$/;
+  if (pattern.test(String(value)) && isValid(schema, Number(value))) return Number(value);
   throw new ApiError('BAD_REQUEST', `the form field "${field}" must be ${expected(schema)}`);
 }
 

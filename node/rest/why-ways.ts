@@ -6,6 +6,7 @@ import { plural } from '../lib/format.ts';
 export function whyWays({ spec, assignment, result }: Run): string | null {
   const { choice, sensitive, yields } = spec;
   if (spec.purpose !== 'run') return null;
+  if (choice === null && !sensitive) return 'it reserves less than one CPU, so it uses the shared cache pool';
   if (spec.sizeGuess !== undefined) return 'its input size was guessed, so its cache need is unknown';
   if (choice === null) return 'nobody knows yet what cache it needs: it is given an equal share';
   if (!sensitive) return 'cache of its own would not help it: it shares a few ways with others like it';

@@ -4,9 +4,10 @@ import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { RunOptions } from '../../protocols/schema/run-options.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
 import type { NodeId } from '../consensus/types.ts';
+import type { CpuDemand } from '../state/cpus.ts';
 
 /** The part of a demand that the offer index reads. */
-export interface WayDemand {
+export interface WayDemand extends CpuDemand {
   /** Ways wanted. A smaller domain grants all of its ways. */
   readonly ways: number;
   /** How `ways` was chosen. When ways are scarce, `choice.needed` is enough. */

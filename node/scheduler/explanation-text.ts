@@ -4,6 +4,7 @@ import type { Needs } from '../../protocols/schema/fields.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { formatBytes, plural } from '../lib/format.ts';
+import { reservedCpus } from '../state/cpus.ts';
 import { isAlone } from '../state/lent-ways.ts';
 import { type DomainOffer, leastWays, waysOn } from './capacity/offers.ts';
 import type { ResourceReservations } from './capacity/resources.ts';
@@ -52,7 +53,7 @@ export function describeWait(
   const least = waysOn(nearest, leastWays(demand));
   const wish = isAlone(demand)
     ? 'has the domain for itself'
-    : `needs ${least} ways and ${formatNeeds(needs)}`;
+    : `needs ${least} ways and ${formatNeeds({ ...needs, cpus: reservedCpus(demand) })}`;
   const where = `LLC domain ${domain} of ${nameOf(node)}`;
   const memory =
     needs?.memoryBytes === undefined ? '' : ` and ${formatBytes(room.freeBytes(node))} of memory`;

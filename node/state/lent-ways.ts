@@ -2,15 +2,20 @@
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { TRAITS } from '../llc/profiler-traits.ts';
+import { baseCpus, type CpuDemand, roundCpus } from './cpus.ts';
 
 export interface Placement {
   readonly node: NodeId;
   readonly domain: number;
   readonly ways: number;
+  /** All holders in one lane count as one. */
+  readonly lane?: string;
 }
 
 /** Who holds ways. */
 export interface Holder extends Placement {
+  /** See `baseCpus`. @default 1 */
+  readonly cpus?: number;
   /** False: it gains nothing from cache, and takes its share of the pool. @default true */
   readonly sensitive?: boolean;
   /** Leaves its ways to others when there are too few for all. */
@@ -20,13 +25,15 @@ export interface Holder extends Placement {
 }
 
 export const holderOf = (
-  spec: Pick<RunSpec, 'sensitive' | 'yields' | 'measure'>,
-  { node, domain, ways }: Placement,
+  spec: Pick<RunSpec, 'sensitive' | 'yields' | 'measure'> & CpuDemand,
+  { node, domain, ways, lane }: Placement,
 ): Holder => ({
   node,
   domain,
   ways,
+  cpus: baseCpus(spec),
   sensitive: spec.sensitive,
+  ...(lane !== undefined && { lane }),
   ...(spec.yields === true && { yields: true }),
   ...(isAlone(spec) && { alone: true }),
 });
@@ -40,6 +47,7 @@ export const isSharing = ({ sensitive }: { readonly sensitive?: boolean }): bool
 /** What runs hold of one domain. */
 export interface Lent {
   readonly runs: number;
+  readonly cpus: number;
   /** Of those that don't share the pool. */
   readonly ways: number;
   /** Runs that share it. */
@@ -53,6 +61,7 @@ export interface Lent {
 
 export const NOTHING_LENT: Lent = {
   runs: 0,
+  cpus: 0,
   ways: 0,
   sharing: 0,
   yielding: 0,
@@ -63,6 +72,7 @@ const NOWHERE: ReadonlyMap<number, Lent> = new Map();
 
 export class LentWays {
   readonly #byNode = new Map<NodeId, Map<number, Lent>>();
+  readonly #laneSizes = new Map<string, number>();
 
   constructor(holders: Iterable<Holder> = []) {
     for (const holder of holders) this.add(holder);
@@ -78,6 +88,7 @@ export class LentWays {
 
   clear(): void {
     this.#byNode.clear();
+    this.#laneSizes.clear();
   }
 
   /** By domain; those without any run are left out. */
@@ -90,13 +101,23 @@ export class LentWays {
     return [...this.on(node).values()].reduce((sum, { runs }) => sum + runs, 0);
   }
 
+  /** Returns whether the holder is the first to enter the lane or the last to leave it. */
+  #countInLane(lane: string, by: 1 | -1): boolean {
+    const before = this.#laneSizes.get(lane) ?? 0;
+    if (before + by > 0) this.#laneSizes.set(lane, before + by);
+    else this.#laneSizes.delete(lane);
+    return before === 0 || before + by === 0;
+  }
+
   #count(holder: Holder, by: 1 | -1): void {
-    const { node, domain, ways, yields, alone } = holder;
+    const { node, domain, ways, yields, alone, lane, cpus = 1 } = holder;
+    if (lane !== undefined && !this.#countInLane(lane, by)) return;
     const shares = isSharing(holder);
     const domains = this.#byNode.get(node) ?? new Map<number, Lent>();
     const known = domains.get(domain) ?? NOTHING_LENT;
     const lent = {
       runs: known.runs + by,
+      cpus: roundCpus(known.cpus + by * cpus),
       ways: known.ways + (shares ? 0 : by * ways),
       sharing: known.sharing + (shares ? by : 0),
       yielding: known.yielding + (yields === true ? by : 0),

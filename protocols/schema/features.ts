@@ -18,6 +18,8 @@ export const FEATURES = {
   cacheHierarchy: { level: 3, title: 'profiles with reuse distances, an L2 or warm handler calls' },
   functions: { level: 2, title: 'deployed functions, run files and per-function settings' },
   runHistory: { level: 2, title: 'archived runs, attempt records and per-tenant retention' },
+  fractionalCpus: { level: 3, title: 'fractional CPUs' },
+  pipelining: { level: 3, title: 'pipelined dispatches' },
   instances: { level: 3, title: 'resident instances and direct invocations' },
   runOptions: { level: 3, title: 'run options on schedules' },
   triggers: { level: 3, title: 'queue triggers' },

@@ -117,8 +117,10 @@ export const Needs = Type.Object({
       description: 'Memory that is kept for it, bytes. It may use no more.',
     }),
   ),
-  /** Absent: 1. */
-  cpus: Type.Optional(whole({ minimum: 1, maximum: 1024, description: 'CPUs that are kept for it.' })),
+  /** Absent: 1. A fraction needs the feature `fractionalCpus`. */
+  cpus: Type.Optional(
+    Type.Number({ minimum: 0.01, maximum: 1024, description: 'Reserved CPUs, such as 2 or 0.1.' }),
+  ),
 });
 export type Needs = Value<typeof Needs>;
 

@@ -234,6 +234,8 @@ export const RunResult = Type.Object({ ...executed, ...produced, stdout: Output,
 export type RunResult = Value<typeof RunResult>;
 
 export const Assignment = Type.Object({
+  /** Runs in one lane execute one at a time and share one reservation. Needs the feature `pipelining`. */
+  lane: Type.Optional(RunId),
   node: NodeId,
   domain: DomainId,
   ways: Ways,
@@ -320,6 +322,8 @@ export const RunSpec = Type.Object({
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
   /** Present when the run builds the dependencies of its task instead of executing it. */
   build: Type.Optional(BuildStep),
+  /** The number of runs that may share its handler process and that process's CPUs. Needs the feature `instances`. */
+  concurrency: Type.Optional(whole({ minimum: 2 })),
   /** The array item that the run executes. Needs the feature `arrays`. */
   array: Type.Optional(Type.Object({ id: name(128), index: whole() })),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),

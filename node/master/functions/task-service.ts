@@ -23,6 +23,7 @@ import { refuseUpload } from '../files/file-service.ts';
 import { overQuota } from '../files/storage-quota.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { Upload } from '../requests.ts';
+import { requireOptions } from '../runs/option-checks.ts';
 import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
 import { parseTemplate } from './argument-template.ts';
 import { SOURCE_BYTES } from './inspect-bundle.ts';
@@ -128,7 +129,7 @@ export class TaskService {
   }
 
   /** Checks the name and the settings of a future version. */
-  validate({ name, settings }: TaskDraft): Answer<void> {
+  validate({ name, settings, needs = {} }: TaskDraft): Answer<void> {
     const { tables, board } = this.#deps;
     if (parseVersion(name) !== null) {
       return fail({
@@ -136,7 +137,8 @@ export class TaskService {
         message: `${name} would be a version of a function: give another name, in the field "name"`,
       });
     }
-    if (settings === undefined) return succeed(undefined);
+    const allowed = requireOptions({ needs }, this.#deps);
+    if (!allowed.ok || settings === undefined) return allowed;
     const template = settings.args === undefined ? null : parseTemplate(settings.args);
     if (template?.ok === false) return fail({ code: 'BAD_REQUEST', message: template.error });
     const supported = requireFeature('functions', this.#deps);

@@ -5,12 +5,16 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { RUN_OPTION_KEYS, RUN_OPTIONS, type RunOptions } from '../../../protocols/schema/run-options.ts';
-import { type ClusterState, requireLevel } from '../cluster/feature-level.ts';
+import { type ClusterState, requireFeature, requireLevel } from '../cluster/feature-level.ts';
 
 const restName = (key: keyof RunOptions): string => Object.keys(RUN_OPTIONS[key].request)[0] ?? key;
 
 /** Rejects an option that some member would ignore. */
 export function requireOptions(options: RunOptions, cluster: ClusterState): Answer<void> {
+  if (!Number.isInteger(options.needs?.cpus ?? 1)) {
+    const supported = requireFeature('fractionalCpus', cluster);
+    if (!supported.ok) return supported;
+  }
   for (const key of RUN_OPTION_KEYS) {
     if (options[key] === undefined) continue;
     const gate = requireLevel(

@@ -11,7 +11,6 @@ import {
   runsBefore,
 } from '../../../protocols/schema/run.ts';
 import { pickRunOptions } from '../../../protocols/schema/run-options.ts';
-import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
@@ -26,6 +25,7 @@ import { type CallRequest, type FunctionCall, prepareCall } from '../functions/f
 import { resolveFunction } from '../names.ts';
 import type { ExecuteRequest, RunRequest, SubmitRequest } from '../requests.ts';
 import { recordedChoice, type WayPlan, type WayPlanner } from '../sizing/way-planner.ts';
+import { poolIfFractional, withCpuShare } from './cpu-share.ts';
 import { resolveKey } from './idempotency-keys.ts';
 import { afterDigestOf, comparedOptions, requireOptions } from './option-checks.ts';
 import { type Compare, comparedInput, firstOf, sameOrConflict } from './run-comparison.ts';
@@ -111,7 +111,7 @@ export class RunService {
     const plan = this.#plan(task, call.value, request.maxSlowdown);
     if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
     const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-    return await this.#admit({ ...spec, ...(request.race && { race: true }) }, request.secrets, changed);
+    return await this.#admit({ ...spec, ...(request.race && { race: true }) }, task, request, changed);
   }
 
   /** As `run`, but a function that was never benchmarked runs too, with an equal share of a domain. */
@@ -183,7 +183,7 @@ export class RunService {
         ...needsOf(task, request.needs),
         ...request.item,
       };
-      return this.#admit(own, request.secrets, changed);
+      return this.#admit(own, task, request, changed);
     });
   }
 
@@ -199,7 +199,7 @@ export class RunService {
       parameters: null,
       ...(isGuessed && { sizeGuess: { field: null } }),
     };
-    return this.#spec(task, call, { idempotencyKey: null }, this.#plan(task, call, null));
+    return poolIfFractional(this.#spec(task, call, { idempotencyKey: null }, this.#plan(task, call, null)));
   }
 
   /** One measurement of a benchmark. */
@@ -262,10 +262,17 @@ export class RunService {
    * Of two requests with one key that come together, both find no run before; the tables take one, and the other is
    * told of it.
    */
-  async #admit(spec: RunSpec, secrets: readonly Secret[], changed: Compare): Promise<Answer<Run>> {
+  async #admit(
+    spec: RunSpec,
+    task: Task,
+    { secrets, maxSlowdown }: Pick<SubmitRequest, 'secrets' | 'maxSlowdown'>,
+    changed: Compare,
+  ): Promise<Answer<Run>> {
     const sealed = await this.#deps.vault.seal(`run ${spec.id}`, secrets);
     if (!sealed.ok) return sealed;
-    const admitted = await this.#deps.scheduler.admit({ ...spec, secrets: sealed.value });
+    const admitted = await this.#deps.scheduler.admit(
+      withCpuShare({ ...spec, secrets: sealed.value }, task, maxSlowdown),
+    );
     if (!admitted.ok || admitted.value.spec.id === spec.id) return admitted;
     return sameOrConflict(admitted.value, changed);
   }

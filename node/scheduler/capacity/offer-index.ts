@@ -231,7 +231,7 @@ export class Offers {
 }
 
 const hasRoom = ({ freeCpus, freeWays, sharing = 0 }: DomainOffer): boolean =>
-  freeCpus >= 1 && (freeWays > 0 || sharing > 0);
+  freeCpus > 0 && (freeWays > 0 || sharing > 0);
 
 function levelOf(levels: Level[], free: number): Level {
   while (levels.length <= free) levels.push(new Level());

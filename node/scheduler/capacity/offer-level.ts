@@ -12,7 +12,7 @@ export interface Slot {
 }
 
 export class Level {
-  /** By free CPUs. */
+  /** By free CPUs, rounded up. */
   readonly #slots: Slot[][] = [];
   #mostCpus = 0;
 
@@ -22,7 +22,7 @@ export class Level {
   }
 
   add(slot: Slot): void {
-    const { freeCpus } = slot.offer;
+    const freeCpus = Math.ceil(slot.offer.freeCpus);
     while (this.#slots.length <= freeCpus) this.#slots.push([]);
     const equal = this.#slots[freeCpus] ?? [];
     slot.level = this;
@@ -32,7 +32,7 @@ export class Level {
 
   /** While its offer is the one with which it was added. */
   remove(slot: Slot): void {
-    const equal = this.#slots[slot.offer.freeCpus] ?? [];
+    const equal = this.#slots[Math.ceil(slot.offer.freeCpus)] ?? [];
     const last = equal.pop();
     if (last !== undefined && last !== slot) {
       equal[slot.place] = last;

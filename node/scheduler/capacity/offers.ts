@@ -11,6 +11,7 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
+import { baseCpus, roundCpus } from '../../state/cpus.ts';
 import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
 import type { WayDemand } from '../demand.ts';
 
@@ -84,7 +85,7 @@ export function offersOf(
         wayBytes,
         freeWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays)),
         cpus: cpus.length,
-        freeCpus: isClosed ? 0 : Math.max(0, cpus.length - here.runs),
+        freeCpus: isClosed ? 0 : Math.max(0, roundCpus(cpus.length - here.cpus)),
         minWays,
         sharing: here.sharing,
         yielding: here.yielding,
@@ -105,6 +106,7 @@ function sumOf(lent: readonly ReadonlyMap<number, Lent>[], domain: number): Lent
     if (here.runs === 0) continue;
     sum = {
       runs: sum.runs + here.runs,
+      cpus: sum.cpus + here.cpus,
       ways: sum.ways + here.ways,
       sharing: sum.sharing + here.sharing,
       yielding: sum.yielding + here.yielding,
@@ -149,7 +151,7 @@ export const leastWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>):
  * @param ways that it shall have
  */
 export function isFit(domain: DomainOffer, demand: WayDemand, ways = demand.ways): boolean {
-  if (domain.freeCpus < 1 || domain.freeWays < costOn(domain, demand, ways)) return false;
+  if (domain.freeCpus < baseCpus(demand) || domain.freeWays < costOn(domain, demand, ways)) return false;
   return !(isAlone(demand) && domain.isBusy === true);
 }
 
@@ -159,7 +161,7 @@ export function lendOf(domain: DomainOffer, demand: WayDemand, ways = demand.way
   return {
     ...domain,
     freeWays: alone ? 0 : domain.freeWays - costOn(domain, demand, ways),
-    freeCpus: alone ? 0 : domain.freeCpus - 1,
+    freeCpus: alone ? 0 : roundCpus(domain.freeCpus - baseCpus(demand)),
     isBusy: true,
     sharing: (domain.sharing ?? 0) + (isSharing(demand) ? 1 : 0),
   };
@@ -169,7 +171,7 @@ export function lendOf(domain: DomainOffer, demand: WayDemand, ways = demand.way
 export function returnOf(domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer {
   const alone = isAlone(demand);
   const sharing = (domain.sharing ?? 0) - (isSharing(demand) ? 1 : 0);
-  const freeCpus = alone ? domain.cpus : domain.freeCpus + 1;
+  const freeCpus = alone ? domain.cpus : roundCpus(domain.freeCpus + baseCpus(demand));
   const cost = isSharing(demand) ? poolCost(sharing, domain.minWays) : waysOn(domain, ways);
   return {
     ...domain,

@@ -1,6 +1,7 @@
 /** Memory and CPUs that are kept for runs which ask for them, beside their ways and the CPU that each has anyway. */
 
 import type { NodeId } from '../../consensus/types.ts';
+import { MILLI, reservedCpus, roundCpus } from '../../state/cpus.ts';
 import type { Placement } from '../../state/lent-ways.ts';
 import type { Demand } from '../demand.ts';
 import type { ClusterView } from '../types.ts';
@@ -13,7 +14,7 @@ const LENDABLE = 0.9;
 export class ResourceReservations {
   readonly #node: ClusterView['node'];
   readonly #memoryBytes = new Tally<NodeId>();
-  /** Beyond one for each run, by domain. */
+  /** Beyond one for each run, by domain, in thousandths. */
   readonly #moreCpus = new Tally<string>();
 
   constructor({ node }: Pick<ClusterView, 'node'>) {
@@ -21,11 +22,12 @@ export class ResourceReservations {
   }
 
   /** From now on a run has its place, or is about to. */
-  reserve({ id, needs }: Demand, placement: Omit<Placement, 'ways'>): void {
+  reserve(demand: Demand, placement: Omit<Placement, 'ways'>): void {
+    const { id, needs } = demand;
     if (needs === undefined) return;
-    const { memoryBytes = 0, cpus = 1 } = needs;
+    const { memoryBytes = 0 } = needs;
     this.#memoryBytes.hold(id, placement.node, memoryBytes);
-    this.#moreCpus.hold(id, keyOf(placement), cpus - 1);
+    this.#moreCpus.hold(id, keyOf(placement), Math.max(0, Math.round((reservedCpus(demand) - 1) * MILLI)));
   }
 
   unreserve(id: string): void {
@@ -35,7 +37,7 @@ export class ResourceReservations {
 
   freeCpus(offer: Pick<DomainOffer, 'node' | 'domain' | 'freeCpus'>): number {
     if (this.#moreCpus.isEmpty) return offer.freeCpus;
-    return Math.max(0, offer.freeCpus - this.#moreCpus.of(keyOf(offer)));
+    return Math.max(0, roundCpus(offer.freeCpus - this.#moreCpus.of(keyOf(offer)) / MILLI));
   }
 
   /** Of the memory that can be kept for runs. */

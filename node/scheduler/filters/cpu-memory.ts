@@ -1,4 +1,6 @@
 /** CPUs and memory: whether a node is large enough, and whether enough is free. */
+
+import { reservedCpus } from '../../state/cpus.ts';
 import type { Filter } from '../types.ts';
 
 export const cpuCount: Filter = {
@@ -6,7 +8,7 @@ export const cpuCount: Filter = {
   code: 'cpu-count',
   text: 'had too few CPUs in one LLC domain',
   // This key also covers the other filters in this file.
-  key: ({ needs }) => needs,
+  key: ({ needs, concurrency }) => (concurrency === undefined ? needs : [needs, concurrency]),
   create: () => ({
     prepare: ({ needs }) => {
       const cpus = needs?.cpus;
@@ -32,10 +34,10 @@ export const freeCpus: Filter = {
   code: 'free-cpus',
   text: ({ needs }) => ((needs?.cpus ?? 1) > 1 ? 'had too few CPUs free' : 'had no CPU free'),
   create: ({ resources }) => ({
-    prepare:
-      ({ needs }) =>
-      (domain) =>
-        resources.freeCpus(domain) >= (needs?.cpus ?? 1),
+    prepare: (demand) => {
+      const cpus = reservedCpus(demand);
+      return (domain) => resources.freeCpus(domain) >= cpus;
+    },
   }),
 };
 

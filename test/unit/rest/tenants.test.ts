@@ -90,7 +90,7 @@ test('what is said of retries, labels and memory reaches the master, or is refus
     { retries: 1, retry_on: [0] },
     { requires: ['a b'] },
     { memory_bytes: 1 },
-    { cpus: 1.5 },
+    { cpus: 0.001 },
   ];
   for (const body of wrong) assert.equal((await submit(body)).status, 400, JSON.stringify(body));
 });

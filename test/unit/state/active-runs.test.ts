@@ -72,6 +72,7 @@ function checkIndexes(tables: Tables): void {
       if (lent === undefined) continue;
       assert.deepEqual(lent, {
         runs: here.length,
+        cpus: here.length,
         ways: waysOf(own),
         sharing: here.length - own.length,
         yielding: yielding.length,

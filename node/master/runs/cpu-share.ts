@@ -1,0 +1,26 @@
+/** Sizes runs that need less than one CPU. */
+import type { RunSpec } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { reservedCpus } from '../../state/cpus.ts';
+
+/**
+ * Divides a handler's CPUs among the runs that share its process. A run with less than one CPU then goes to the shared
+ * pool, because a domain holds more such runs than it has ways. A run with a slowdown limit keeps its own partition.
+ */
+export function withCpuShare(spec: RunSpec, task: Task, maxSlowdown: number | null): RunSpec {
+  if (maxSlowdown !== null) return spec;
+  const concurrency = usesResidentProcess(spec, task) ? (task.settings?.scaling?.concurrency ?? 1) : 1;
+  return poolIfFractional(concurrency > 1 ? { ...spec, concurrency } : spec);
+}
+
+export function poolIfFractional(spec: RunSpec): RunSpec {
+  if (reservedCpus(spec) >= 1) return spec;
+  const { yields: _, ...rest } = spec;
+  return { ...rest, ways: 1, sensitive: false, choice: null };
+}
+
+function usesResidentProcess({ purpose, secrets, inputs = [], outputs = [] }: RunSpec, task: Task): boolean {
+  if (purpose !== 'run' || !task.deployment?.handler || task.settings?.scaling?.idleTimeoutMs === 0)
+    return false;
+  return secrets.length + inputs.length + outputs.length === 0;
+}

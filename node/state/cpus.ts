@@ -1,0 +1,16 @@
+/** CPU reservations. They are multiples of a thousandth of a CPU, so that sums are exact. */
+import type { RunSpec } from '../../protocols/schema/run.ts';
+
+export type CpuDemand = Pick<RunSpec, 'needs' | 'concurrency'>;
+
+export const MILLI = 1000;
+
+export const roundCpus = (cpus: number): number => Math.round(cpus * MILLI) / MILLI;
+
+/** Rounded down, so that N concurrent runs fit into the CPUs of one process. */
+export function reservedCpus({ needs, concurrency = 1 }: CpuDemand): number {
+  return Math.max(1, Math.floor(Math.round((needs?.cpus ?? 1) * MILLI) / concurrency)) / MILLI;
+}
+
+/** The part that offers count, at most one CPU. The scheduler's `ResourceReservations` count the rest. */
+export const baseCpus = (demand: CpuDemand): number => Math.min(1, reservedCpus(demand));
