@@ -67,6 +67,7 @@ export function describeFunction({ deployment, scaling, settings = {} }: Task): 
     ['instances', scaling && `${scaling.min_instances} to ${scaling.max_instances}`],
     ['concurrency', scaling?.concurrency?.toString()],
     ['idle timeout', seconds(scaling?.idle_timeout_seconds)],
+    ['url', settings.url],
     ['network', settings.network?.toString()],
   ];
   return pairs.flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));

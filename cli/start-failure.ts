@@ -15,9 +15,10 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
   const explain = (exitCode: ExitCode, message: string) => new CliError(exitCode, message, { cause: error });
 
   // What the rooms call it when they can't listen.
-  const isRest = find('LISTEN_FAILED') !== undefined;
+  const urls = find('URL_LISTEN_FAILED') && config.functionUrls;
+  const isRest = find('LISTEN_FAILED', 'URL_LISTEN_FAILED') !== undefined;
   const [flag, address] = isRest
-    ? ['--rest', formatHostPort(config.rest)]
+    ? [urls ? '--function-urls' : '--rest', formatHostPort(urls ?? config.rest)]
     : ['--listen', config.listen.join(' or ')];
   if (find('EADDRINUSE')) {
     const advice = `give another port with ${flag} (0: any free one)`;

@@ -373,6 +373,8 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
+  /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
+  url?: "token" | "public" | undefined;
   /** Instances that stay resident without calls. */
   min_instances?: number | undefined;
   /** Limit on resident instances. */
@@ -455,6 +457,8 @@ export type Deployment = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+    /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
+    url?: "token" | "public" | undefined;
   } | undefined;
   scaling?: {
     /** Instances that stay resident without calls. */
@@ -472,6 +476,8 @@ export type Deployment = {
   created: boolean;
   /** How the dependencies were obtained. */
   build: "none" | "reused" | "installed";
+  /** The function's URL at the master, if that node serves function URLs. */
+  function_url?: string | undefined;
   warnings: Array<string>;
 };
 
@@ -1880,6 +1886,8 @@ export type Task = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+    /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
+    url?: "token" | "public" | undefined;
   } | undefined;
   scaling?: {
     /** Instances that stay resident without calls. */
@@ -1955,6 +1963,8 @@ export type TaskDetail = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+    /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
+    url?: "token" | "public" | undefined;
   } | undefined;
   scaling?: {
     /** Instances that stay resident without calls. */

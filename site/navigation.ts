@@ -42,6 +42,8 @@ export const NAVIGATION: readonly Group[] = [
     Deploying: 'docs/deploying.md',
     Functions: 'docs/functions.md',
     Handlers: 'docs/handlers.md',
+    'Migrating from Lambda': 'docs/lambda.md',
+    'Function URLs': 'docs/function-urls.md',
     Arrays: 'docs/arrays.md',
     Dependencies: 'docs/dependencies.md',
     Files: 'docs/files.md',

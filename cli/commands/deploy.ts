@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { mkdtemp, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Deployment, DeployRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import {
@@ -49,6 +49,9 @@ export function registerDeploy(program: Command): void {
     .option('--max-instances <n>', 'limit on resident instances (default: 100)')
     .option('--concurrency <n>', 'simultaneous calls per instance (default: 1)')
     .option('--idle-timeout <time>', 'stop an instance after this time without calls (default: 5m)')
+    .addOption(
+      new Option('--url <access>', 'serve the handler at a function URL').choices(['token', 'public']),
+    )
     .addOption(secretOption());
   withApiOptions(withNeedsOptions(withSettingsOptions(command)), { patient: true })
     .addHelpText('after', MORE)
@@ -60,6 +63,7 @@ interface DeployFlags extends ApiFlags, NeedsFlags, SecretFlags, SettingsFlags {
   readonly handler?: string;
   readonly entry?: string;
   readonly command?: string;
+  readonly url?: DeployRequest['url'];
   readonly upgrade?: true;
   readonly minInstances?: string;
   readonly maxInstances?: string;
@@ -70,9 +74,9 @@ interface DeployFlags extends ApiFlags, NeedsFlags, SecretFlags, SettingsFlags {
 
 async function deploy(path: string, flags: DeployFlags): Promise<void> {
   const client = makeClient(flags);
-  const { name, handler, command, upgrade } = flags;
+  const { name, handler, command, upgrade, url } = flags;
   const fields = {
-    ...{ name, handler, command, upgrade },
+    ...{ name, handler, command, upgrade, url },
     ...settingsOf(flags),
     ...needsOf(flags),
     entry: flags.entry?.replace(/^\.\//, ''),
@@ -143,14 +147,29 @@ async function awaitDeployment(
   }
 }
 
-function summarize({ deployment, entry, created, build, warnings }: Deployment): readonly string[] {
+function summarize({
+  deployment,
+  entry,
+  created,
+  build,
+  warnings,
+  settings,
+  function_url: url,
+}: Deployment): readonly string[] {
   const handler = deployment?.handler;
   const facts = [
-    handler ? `handler ${handler.name} in ${handler.file}` : `plain program ${entry}`,
+    handler?.runtime === 'provided'
+      ? `Lambda bootstrap with _HANDLER=${handler.name}`
+      : handler
+        ? `handler ${handler.name} in ${handler.file}`
+        : `plain program ${entry}`,
     ...(build === 'none' ? [] : [`dependencies ${build}`]),
   ];
   return [
     `${created ? 'deployed' : 'unchanged'}: ${facts.join(', ')}`,
+    ...(settings?.url
+      ? [`${settings.url} URL: ${url ?? 'served only by nodes started with --function-urls'}`]
+      : []),
     ...warnings.map((warning) => `warning: ${warning}`),
   ];
 }

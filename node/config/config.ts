@@ -18,6 +18,10 @@ export interface NodeConfig {
   readonly announce: readonly string[];
   /** @default 127.0.0.1:8200 */
   readonly rest: { readonly host: string; readonly port: number };
+  /** The listener for function URLs; null: none. @default null */
+  readonly functionUrls: NodeConfig['rest'] | null;
+  /** Function URLs have the host name NAME.DOMAIN or NAME.TENANT.DOMAIN. @default localhost */
+  readonly functionDomain: string;
   /** HOST:PORT or multiaddr of members to join through, or where they are found (`Discovery`). @default [] */
   readonly join: readonly string[];
   /** Whether nodes of this LAN find this one by multicast DNS. @default false */
@@ -171,6 +175,8 @@ export const FIXED_DEFAULTS = {
   listen: [`/ip4/127.0.0.1/tcp/${DEFAULT_MESH_PORT}`],
   announce: [],
   rest: { host: '127.0.0.1', port: 8200 },
+  functionUrls: null,
+  functionDomain: 'localhost',
   join: [],
   mdns: false,
   allowDial: [],

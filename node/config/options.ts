@@ -158,6 +158,13 @@ function parseHostNames(value: unknown): Outcome<readonly string[], string> {
     : fail(`write a name without a port such as fsched.example.org, not ${JSON.stringify(wrong)}`);
 }
 
+function parseDomain(value: unknown): Outcome<string, string> {
+  const domain = textOf(value).toLowerCase();
+  return /^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$/.test(domain)
+    ? succeed(domain)
+    : fail(`write a domain name such as functions.example.org, not ${JSON.stringify(domain)}`);
+}
+
 function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometry'], string> {
   const parsed = parseGeometry(textOf(value));
   return parsed.ok ? parsed : fail(parsed.error.message.replace(/\.$/, ''));
@@ -209,6 +216,10 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option('rest', 'HOST:PORT', 'where REST listens; port 0 means any free port', (value) =>
     parseHostPort(textOf(value)),
   ),
+  option('functionUrls', 'HOST:PORT', 'serve function URLs at this address', (value) =>
+    parseHostPort(textOf(value)),
+  ),
+  option('functionDomain', 'NAME', 'domain under which each function URL has its host name', parseDomain),
   option(
     'join',
     'TARGET',

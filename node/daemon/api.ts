@@ -73,6 +73,7 @@ export function createApi(
   const rest = createRestServer(
     {
       ...config.rest,
+      functionUrls: config.functionUrls && { ...config.functionUrls, domain: config.functionDomain },
       tls: tlsFilesOf(config),
       allowedHosts: config.allowedHost,
       proxyTimeout: config.proxyTimeout,

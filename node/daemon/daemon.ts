@@ -25,7 +25,12 @@ import { openSync } from './sync.ts';
 import { openWorker, startWorker } from './worker.ts';
 
 export interface Daemon {
-  readonly ready: { readonly peer: string; readonly mesh: readonly string[]; readonly rest: string };
+  readonly ready: {
+    readonly peer: string;
+    readonly mesh: readonly string[];
+    readonly rest: string;
+    readonly function_urls?: string;
+  };
   /**
    * To be called before a `stop` that can wait: hands leadership over and waits for runs, so that nobody misses the node.
    * `hurry`: what isn't over is given back at once.
@@ -71,7 +76,12 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
   const running = stack.move();
   let stopped: Promise<void> | null = null;
   return {
-    ready: { peer: mesh.id, mesh: mesh.addresses(), rest: rest.url },
+    ready: {
+      peer: mesh.id,
+      mesh: mesh.addresses(),
+      rest: rest.url,
+      ...(rest.functionUrls && { function_urls: rest.functionUrls }),
+    },
     failed: context.failed,
     leave: (hurry) => farewell.say(hurry),
     reload: () => rest.reloadTls(),

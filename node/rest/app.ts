@@ -15,6 +15,8 @@ import { checkScope, identify, needsToken } from './auth.ts';
 import { ApiError, answerAtOnce, noMaster, notJson, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
 import { hasBody, isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
+import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
+import { sendLambdaError } from './lambda/errors.ts';
 import { drainRest } from './linger.ts';
 import { registerOpenApi } from './openapi.ts';
 import { RateLimits } from './rate-limits.ts';
@@ -68,8 +70,7 @@ export function buildApp(context: AppContext): App {
     exposeHeadRoutes: true,
     // `/runs/` is `/runs`, and not the run without an id.
     routerOptions: { maxParamLength: 512, ignoreTrailingSlash: true },
-    // Keeps fastify from loading Ajv and fast-json-stringify, which it would never use.
-    schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
+    schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
     // Of a path that no route is looked up for, so that no hook runs: whoever sends one is known and counted as well.
     frameworkErrors: async (error, request, reply) =>
@@ -96,7 +97,8 @@ export function buildApp(context: AppContext): App {
     const message = `there is nothing at ${request.method} ${path(request)}; GET /openapi.json describes this API`;
     return refuse(context, request, reply, new ApiError('NOT_FOUND', message));
   });
-  admit = admission(app, context);
+  const lambda = new LambdaApi(context);
+  admit = admission(app, context, lambda);
   addHooks(app, context, admit);
   registerOpenApi(app, VERSION);
   app.addHook('onRoute', checkConfig);
@@ -127,6 +129,7 @@ export function buildApp(context: AppContext): App {
       tokenRoutes,
     ])
       add(app, context);
+    lambda.register(app);
     app.after(() => refuseOtherMethods(app, methods));
   });
   return app;
@@ -136,12 +139,15 @@ const unused = (): never => {
   throw new Error('replaced by setValidatorCompiler and setSerializerCompiler');
 };
 
+/** Keeps fastify from loading Ajv and fast-json-stringify, which it would never use. */
+export const NO_SCHEMAS = { compilersFactory: { buildValidator: unused, buildSerializer: unused } };
+
 const path = (request: FastifyRequest): string => request.url.split('?', 1)[0] as string;
 
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
 /** Makes known who asks, and refuses who may not, or asks too often. */
-function admission(app: App, context: AppContext): Admission {
+function admission(app: App, context: AppContext, lambda: LambdaApi): Admission {
   const { options } = context;
   const rates = new RateLimits(options, { app, senderOf: context.senderOf });
   return async (request, reply) => {
@@ -173,12 +179,13 @@ function admission(app: App, context: AppContext): Admission {
     if (request.routeOptions.config.isPublic) return rates.countStranger(request);
     let counted: Promise<void> | null = null;
     const countStranger = () => (counted ??= rates.countStranger(request));
-    request.principal = await identify(request, options, context, countStranger).catch(
-      async (error: unknown) => {
-        await countStranger();
-        throw error;
-      },
-    );
+    const identified = isLambdaRequest(request)
+      ? lambda.identify(reply, countStranger)
+      : identify(request, options, context, countStranger);
+    request.principal = await identified.catch(async (error: unknown) => {
+      await countStranger();
+      throw error;
+    });
     if (request.principal === null) await rates.countUnnamed(request);
     else await rates.countKnown(request);
     if (scope === 'anyone') return;
@@ -251,6 +258,7 @@ function refuse(
   const shown =
     known ?? new ApiError('INTERNAL', 'this node failed to answer; its log has the cause, try again later');
   if (shown.code === 'NO_MASTER' && context.senderOf(request) !== null) reply.header(NOT_MASTER_HEADER, '1');
+  if (isLambdaRequest(request)) return sendLambdaError(reply, shown);
   return reply
     .code(shown.statusCode)
     .headers(shown.headers)

@@ -66,7 +66,7 @@ export async function isStillKnown(
   }
 }
 
-async function bearerOf(
+export async function bearerOf(
   authorization: string,
   backend: Pick<RestBackend, 'bearer'>,
   mayWait: () => Promise<void>,

@@ -6,6 +6,8 @@ export interface RestOptions {
   readonly host: string;
   /** 0: any free port. @default 8200 */
   readonly port: number;
+  /** The listener for function URLs, and the domain of their host names; null: none. @default null */
+  readonly functionUrls: { readonly host: string; readonly port: number; readonly domain: string } | null;
   /** Certificate and key; null: HTTP without encryption. @default null */
   readonly tls: TlsFiles | null;
   /** Names (without port) that a Host header may have beside IP addresses and localhost. @default [] */
@@ -60,6 +62,7 @@ export interface RestOptions {
 export const restDefaults: RestOptions = {
   host: '127.0.0.1',
   port: 8200,
+  functionUrls: null,
   tls: null,
   allowedHosts: [],
   proxyTimeout: 'auto',

@@ -71,6 +71,15 @@ export class RateLimits {
     else await this.#check(request, `member ${sender}`, MEMBER_FACTOR);
   }
 
+  /** Counts an anonymous call of a public function URL. @throws ApiError RATE_LIMITED */
+  countPublicCall(request: FastifyRequest): Promise<void> {
+    return this.#check(
+      request,
+      `calls from ${networkOf(request.raw.socket.remoteAddress ?? '')}`,
+      INVOCATION_FACTOR,
+    );
+  }
+
   /** Of who is known by now. @throws ApiError RATE_LIMITED */
   async countKnown(request: FastifyRequest): Promise<void> {
     const sender = this.#senderOf(request);

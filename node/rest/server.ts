@@ -1,21 +1,26 @@
 /**
  * The REST server of one node. Two HTTP servers feed one fastify application: the public one, and an internal one
- * that listens nowhere and is handed the byte streams on which other members forward requests.
+ * that listens nowhere and is handed the byte streams on which other members forward requests. Function URLs have
+ * their own listener and application, with the same timeouts, certificate and shutdown.
  */
+import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import { hostPrefixOf } from '../../protocols/schema/function-url.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { unbracket } from '../net/addresses.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import { answerBrokenRequest, buildApp } from './app.ts';
+import { type AppContext, answerBrokenRequest, buildApp } from './app.ts';
 import type { DoorDependencies } from './auth.ts';
 import type { RestBackend } from './backend.ts';
 import { Connections } from './connections.ts';
 import { ApiError, answerAtOnce } from './errors.ts';
 import { Forwarder } from './forward.ts';
+import { buildFunctionUrlApp } from './function-urls/app.ts';
 import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import { type RestOptions, restDefaults } from './options.ts';
@@ -26,7 +31,7 @@ import { exceededLimit } from './upload.ts';
 
 export class RestServerError extends Error {
   override readonly name = 'RestServerError';
-  readonly code: 'TLS' | 'LISTEN_FAILED' | 'STOPPED';
+  readonly code: 'TLS' | 'LISTEN_FAILED' | 'URL_LISTEN_FAILED' | 'STOPPED';
 
   constructor(code: RestServerError['code'], message: string, cause?: unknown) {
     super(message, { cause });
@@ -61,6 +66,8 @@ export interface RestServer extends AsyncDisposable {
   certificateTrouble(): string | null;
   /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
   readonly url: string;
+  /** Such as `http://*.localhost:8400`; null: this node serves no function URLs. */
+  readonly functionUrls: string | null;
 }
 
 /** How often it is looked whether the certificate is about to expire. */
@@ -83,21 +90,45 @@ function endSlow(
     answerAtOnce(socket, new ApiError('REQUEST_TIMEOUT', 'the body comes too slowly: send it again, faster'));
 }
 
+const REST = { subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
+const FUNCTION_URLS = {
+  subject: 'the function URL server',
+  flag: '--function-urls',
+  code: 'URL_LISTEN_FAILED',
+} as const;
+
+async function listen(
+  app: App,
+  { host, port }: Pick<RestOptions, 'host' | 'port'>,
+  { subject, flag, code }: typeof REST | typeof FUNCTION_URLS,
+): Promise<AddressInfo> {
+  await app.ready();
+  await once(app.server.listen({ host: unbracket(host), port }), 'listening').catch(
+    (error: NodeJS.ErrnoException) => {
+      const why =
+        error.code === 'EADDRINUSE' ? `something else listens there; choose another ${flag}` : error.message;
+      throw new RestServerError(code, `${subject} can't listen on ${host}:${port}: ${why}`, error);
+    },
+  );
+  return app.server.address() as AddressInfo;
+}
+
 class FastifyRestServer implements RestServer {
   readonly #options: Omit<RestOptions, 'rateLimit'> & { rateLimit: number | null };
   readonly #deps: RestDependencies;
   readonly #app: App;
+  readonly #urlApp: App | null;
+  functionUrls: string | null = null;
   readonly #senders = new WeakMap<Duplex, NodeId>();
   /** Requests that were refused without `100 Continue`: what follows on their connection can't be told apart. */
   readonly #refused = new WeakSet<IncomingMessage>();
   readonly #streams = new Set<Duplex>();
   readonly #pace: Pace;
-  readonly #connections: Connections;
   /** How many requests of a connection wait for those before them. */
   readonly #waiting = new WeakMap<Duplex, number>();
   #inProgress = 0;
   #whenIdle = () => {};
-  #public!: Server;
+  readonly #listeners: Server[] = [];
   readonly #internal: Server;
   #state: 'new' | 'serving' | 'stopping' = 'new';
   readonly #stopping = new AbortController();
@@ -112,7 +143,6 @@ class FastifyRestServer implements RestServer {
     this.#options = options;
     this.#deps = dependencies;
     this.#pace = new Pace(options, { clock, onSlow: endSlow });
-    this.#connections = new Connections(options, { clock, localUser });
     const metrics = new RestMetrics(backend);
     const nextMaster = new NextMaster(options, dependencies);
     const unwatchMaster = nextMaster.watch();
@@ -121,7 +151,7 @@ class FastifyRestServer implements RestServer {
       metrics.stop();
     };
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
-    this.#app = buildApp({
+    const context: AppContext = {
       options,
       backend,
       metrics,
@@ -136,12 +166,19 @@ class FastifyRestServer implements RestServer {
       // Over the mesh, a stream stands in the place of the socket.
       senderOf: ({ raw }) => this.#senders.get(raw.socket) ?? null,
       mustClose: (request) => this.#state === 'stopping' || this.#refused.has(request),
+      functionUrlOf: (task) =>
+        this.functionUrls?.replace('*', hostPrefixOf(task.name, tenantOf(task))) ?? null,
+      // Each listener has its own connection limits, so public traffic cannot lock operators out of the API.
       serverFactory: (handler) => {
-        this.#public = this.#createServer(handler, options.tls !== null);
-        this.#connections.limit(this.#public);
-        return this.#public;
+        const connections = new Connections(options, { clock, localUser });
+        const server = this.#createServer(handler, options.tls !== null, connections);
+        connections.limit(server);
+        this.#listeners.push(server);
+        return server;
       },
-    });
+    };
+    this.#app = buildApp(context);
+    this.#urlApp = options.functionUrls && buildFunctionUrlApp(options.functionUrls.domain, context);
     this.#internal = this.#createServer((request, response) => this.#app.routing(request, response), false);
     this.#internal.on('clientError', answerBrokenRequest);
   }
@@ -151,16 +188,19 @@ class FastifyRestServer implements RestServer {
   }
 
   async start(): Promise<{ readonly host: string; readonly port: number }> {
-    const { host, port, tls } = this.#options;
+    const { tls, functionUrls } = this.#options;
     if (this.#state !== 'new') throw new RestServerError('STOPPED', 'a REST server starts once');
     if (tls !== null) await this.#startTls(tls);
-    await this.#app.ready();
-    await this.#listen(unbracket(host), port);
+    const address = await listen(this.#app, this.#options, REST);
+    const scheme = tls === null ? 'http' : 'https';
     this.#state = 'serving';
     this.#pace.start();
-    const address = this.#public.address() as AddressInfo;
+    if (functionUrls !== null && this.#urlApp !== null) {
+      const { port } = await listen(this.#urlApp, functionUrls, FUNCTION_URLS);
+      this.functionUrls = `${scheme}://*.${functionUrls.domain}:${port}`;
+    }
     const shown = address.family === 'IPv6' ? `[${address.address}]` : address.address;
-    this.#url = `${tls === null ? 'http' : 'https'}://${shown}:${address.port}`;
+    this.#url = `${scheme}://${shown}:${address.port}`;
     return { host: address.address, port: address.port };
   }
 
@@ -230,17 +270,21 @@ class FastifyRestServer implements RestServer {
 
   #show(pair: TlsPair): void {
     this.#tls = pair;
-    (this.#public as HttpsServer).setSecureContext(pair.secureContext);
+    for (const server of this.#listeners) (server as HttpsServer).setSecureContext(pair.secureContext);
   }
 
-  #createServer(handler: (request: IncomingMessage, response: ServerResponse) => void, tls: boolean): Server {
+  #createServer(
+    handler: (request: IncomingMessage, response: ServerResponse) => void,
+    tls: boolean,
+    connections?: Connections,
+  ): Server {
     const { headersTimeoutMs, requestTimeoutMs, keepAliveMs, keepAliveGraceMs } = this.#options;
     const serve = (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request;
       if (response.socket === null) return this.#awaitTurn(socket, response, () => serve(request, response));
-      const verdict = this.#connections.verdict(socket);
+      const verdict = connections?.verdict(socket) ?? null;
       if (verdict !== null) return void verdict.then(() => serve(request, response));
-      if (socket.destroyed || this.#connections.isRefused(socket)) return;
+      if (socket.destroyed || connections?.isRefused(socket)) return;
       this.#inProgress += 1;
       const unwatch = this.#pace.watch(request, response);
       response.once('close', () => {
@@ -283,21 +327,6 @@ class FastifyRestServer implements RestServer {
     });
   }
 
-  #listen(host: string, port: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const onError = (error: NodeJS.ErrnoException) => {
-        const what =
-          error.code === 'EADDRINUSE' ? 'something else listens there; choose another --rest' : error.message;
-        reject(new RestServerError('LISTEN_FAILED', `REST can't listen on ${host}:${port}: ${what}`, error));
-      };
-      this.#public.once('error', onError);
-      this.#public.listen({ host, port }, () => {
-        this.#public.off('error', onError);
-        resolve();
-      });
-    });
-  }
-
   async #close(): Promise<void> {
     const wasServing = this.#state === 'serving';
     this.#stopWatching();
@@ -306,14 +335,17 @@ class FastifyRestServer implements RestServer {
     this.#state = 'stopping';
     this.#stopping.abort();
     if (wasServing) {
-      const closed = new Promise<void>((resolve) => this.#public.close(() => resolve()));
-      this.#public.closeIdleConnections();
+      const closed = Promise.all(
+        this.#listeners.map((server) => new Promise((resolve) => server.close(resolve))),
+      );
+      for (const server of this.#listeners) server.closeIdleConnections();
       await this.#idle();
-      this.#public.closeAllConnections();
+      for (const server of this.#listeners) server.closeAllConnections();
       for (const stream of this.#streams) stream.destroy();
       await closed;
     }
     await this.#app.close();
+    await this.#urlApp?.close();
   }
 
   /** Resolves when no request is in progress, at the latest after `stopTimeoutMs`. */

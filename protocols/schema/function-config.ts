@@ -68,6 +68,7 @@ export const FunctionConfig = Type.Object({
   entry: Type.Optional({ ...ArchivePath, description: 'The file to start as a plain program.' }),
   command: Type.Optional({ ...Command, description: 'The command that starts a plain program.' }),
   ...SettingsFields.properties,
+  url: FunctionSettings.properties.url,
   ...ScalingFields.properties,
   environment: Type.Optional(
     Type.Unsafe<Readonly<Record<string, string>>>({
@@ -83,7 +84,7 @@ export const FunctionConfig = Type.Object({
 });
 export type FunctionConfig = Value<typeof FunctionConfig>;
 
-export const toSettings = (fields: SettingsFields): FunctionSettings => ({
+export const toSettings = (fields: Pick<FunctionConfig, 'url'> & SettingsFields): FunctionSettings => ({
   ...(fields.args !== undefined && { args: fields.args }),
   ...(fields.size_from !== undefined && { sizeFrom: fields.size_from }),
   ...(fields.inputs !== undefined && { inputs: fields.inputs }),
@@ -92,5 +93,6 @@ export const toSettings = (fields: SettingsFields): FunctionSettings => ({
     timeLimitMs: Math.ceil(fields.time_limit_seconds * 1000),
   }),
   ...(fields.grace_seconds !== undefined && { graceMs: Math.ceil(fields.grace_seconds * 1000) }),
+  ...(fields.url !== undefined && { url: fields.url }),
   ...(fields.network !== undefined && { network: fields.network }),
 });

@@ -1,7 +1,9 @@
 /** What every route file is given, and what they share. */
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { DoorDependencies } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
@@ -50,6 +52,8 @@ export interface RouteContext extends Pick<DoorDependencies, 'senderOf' | 'local
   readonly metrics: RestMetrics;
   readonly nextMaster: NextMaster;
   readonly clock: Clock;
+  /** Null: this node serves no function URLs. */
+  readonly functionUrlOf: (task: Task) => string | null;
   /** Aborts when the server stops: what has no end of its own ends then. */
   readonly stopping: AbortSignal;
 }

@@ -7,7 +7,7 @@ import { reachOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
 
-export function deploymentRoutes(app: App, { backend, clock }: RouteContext): void {
+export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
   const config = { repeatable: true, scope: 'submit' } as const;
 
   app.route({
@@ -44,7 +44,14 @@ export function deploymentRoutes(app: App, { backend, clock }: RouteContext): vo
       if ('stage' in outcome && preferredMs === null) return redirectToWait(reply, outcome.runId);
       if ('stage' in outcome) return reply.code(202).send({ stage: outcome.stage, run_id: outcome.runId });
       const { task, isNew, build, warnings } = outcome;
-      return { ...presentTask(task), created: isNew, build, warnings: [...warnings] };
+      const url = task.settings?.url && functionUrlOf(task);
+      return {
+        ...presentTask(task),
+        created: isNew,
+        build,
+        warnings: [...warnings],
+        ...(url && { function_url: url }),
+      };
     },
   });
 }

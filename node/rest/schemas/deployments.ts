@@ -37,6 +37,9 @@ export const DeployAnswer = Type.Object(
       description: 'False if the newest version already had this code and these settings.',
     }),
     build: Type.Enum(['none', 'reused', 'installed'], { description: 'How the dependencies were obtained.' }),
+    function_url: Type.Optional(
+      Type.String({ description: "The function's URL at the master, if that node serves function URLs." }),
+    ),
     warnings: Type.Array(Type.String()),
   },
   {

@@ -1,7 +1,7 @@
 /** The fields of a task that describe its handler, dependencies and settings. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
-import { BuiltEnvironment, Handler } from '../../../protocols/schema/function.ts';
+import { BuiltEnvironment, FunctionSettings, Handler } from '../../../protocols/schema/function.ts';
 import { ScalingFields, SettingsFields } from '../../../protocols/schema/function-config.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { jsonOf, toJson } from '../json.ts';
@@ -18,7 +18,9 @@ export const FunctionFields = Type.Object({
       { description: 'Present for a function that was deployed rather than uploaded.' },
     ),
   ),
-  settings: Type.Optional(jsonOf(SettingsFields)),
+  settings: Type.Optional(
+    jsonOf(Type.Object({ ...SettingsFields.properties, url: FunctionSettings.properties.url })),
+  ),
   scaling: Type.Optional(jsonOf(ScalingFields)),
 });
 

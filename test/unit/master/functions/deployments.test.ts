@@ -63,14 +63,14 @@ function setUp(t: TestContext) {
     },
   );
 
-  async function deploy(requirements: string, { tenant = 'default', upgrade = false } = {}) {
+  async function deploy(requirements: string, { tenant = 'default', upgrade = false, config = {} } = {}) {
     const sha256 = hash(String(++ids));
     mkdirSync(join(root, sha256));
     writeFileSync(join(root, sha256, 'app.py'), 'def handler(event):\n    pass\n');
     writeFileSync(join(root, sha256, 'requirements.txt'), requirements);
     apply({ type: 'file-put', file: { tenant, sha256, size: 1, uploadedAtMs: 0 } });
     const answer = await functions.deploy(
-      { tenant, sha256, upgrade, fileName: 'f.zip', config: {}, secrets: [] },
+      { tenant, sha256, upgrade, fileName: 'f.zip', config, secrets: [] },
       sha256,
       null,
     );
@@ -161,4 +161,14 @@ test('a new platform gets its own environment from the same lock, and runs wait 
   const step = await build('for arm64');
   assert.deepEqual(step.inputs, [{ name: 'fsched.lock', ...task.deployment?.dependencies?.lock }]);
   assert.deepEqual([[...fitness.unfitFor(step)], [...fitness.unfitFor(run)]], [['a'], []]);
+});
+
+test('a function URL needs feature level 3, a handler and a name that fits a host name', async (t) => {
+  const { deploy, apply } = setUp(t);
+  const withUrl = (more = {}) => deploy('', { config: { url: 'public', ...more } });
+  assert.equal(await withUrl(), 'CONFLICT');
+  apply({ type: 'feature-level', level: 3, members: [] });
+  assert.equal(await withUrl({ name: 'a.b' }), 'BAD_REQUEST');
+  assert.equal(await withUrl({ command: 'cat app.py' }), 'BAD_REQUEST');
+  assert.equal(await withUrl(), '1 none');
 });

@@ -1,0 +1,65 @@
+/** Identifies the API token whose access key signed a request. */
+import { hash, subtle } from 'node:crypto';
+import type { FastifyRequest } from 'fastify';
+import { failureToError } from '../errors.ts';
+import type { BearerFault, Principal } from '../principal.ts';
+import type { RouteContext } from '../routes/context.ts';
+import { LambdaError } from './errors.ts';
+import { invalidSignature, isSignedBy, parseSignature } from './sigv4.ts';
+
+const REMEDY = 'use credentials from "fsched token create --aws"';
+const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, readonly [string, string]>> = {
+  UNKNOWN_TOKEN: ['UnrecognizedClientException', `this cluster did not issue the access key; ${REMEDY}`],
+  REVOKED: ['UnrecognizedClientException', `the access key's token was revoked; ${REMEDY}`],
+  EXPIRED: [
+    'ExpiredTokenException',
+    'the access key\'s token has expired; renew it with "fsched token rotate"',
+  ],
+};
+/** Larger bodies are hashed on the thread pool. */
+const INLINE_HASH_BYTES = 256 * 1024;
+
+/**
+ * @param readBody called only once the access key is known to be valid
+ * @param mayWait throws if the caller is over its rate limit
+ * @throws ApiError
+ */
+export async function identifySigner(
+  request: FastifyRequest,
+  { backend, clock, senderOf }: Pick<RouteContext, 'backend' | 'clock' | 'senderOf'>,
+  readBody: () => Promise<Buffer>,
+  mayWait: () => Promise<void>,
+): Promise<Principal> {
+  const headers = request.raw.headersDistinct;
+  if (headers.authorization === undefined)
+    throw new LambdaError(
+      'FORBIDDEN',
+      'MissingAuthenticationTokenException',
+      `the request is not signed; ${REMEDY}`,
+    );
+  const signature = parseSignature(headers, clock.nowMs());
+  const known = await backend.accessKey(signature.accessKeyId, mayWait);
+  if (!known.ok) {
+    if (known.error !== 'UNDECIDED') throw new LambdaError('FORBIDDEN', ...FAULTS[known.error]);
+    throw failureToError({
+      code: 'UNAVAILABLE',
+      message: 'this node cannot check the access key yet; try again',
+    });
+  }
+  const { principal, secret } = known.value;
+  // Forwarding changes headers. The member has verified the signature, and could derive the secret in any case.
+  if (senderOf(request) !== null) return principal;
+  const bodySha256 = await sha256(await readBody());
+  if (
+    isSignedBy(secret, signature, { method: request.method, url: request.originalUrl, headers, bodySha256 })
+  )
+    return principal;
+  throw invalidSignature(
+    'the signature does not match the request; check the secret access key, and that no proxy changes the Host header or the path',
+  );
+}
+
+const sha256 = async (body: Buffer): Promise<string> =>
+  body.length <= INLINE_HASH_BYTES
+    ? hash('sha256', body)
+    : Buffer.from(await subtle.digest('SHA-256', body as Buffer<ArrayBuffer>)).toString('hex');

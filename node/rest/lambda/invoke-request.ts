@@ -1,0 +1,63 @@
+/** Validates the parameters of Lambda's Invoke operation. Pure. */
+import type { IncomingHttpHeaders } from 'node:http';
+import { isJson } from '../../runtimes/json-syntax.ts';
+import { ApiError } from '../errors.ts';
+import { LambdaError } from './errors.ts';
+
+const INVOCATION_TYPES = ['RequestResponse', 'Event', 'DryRun'] as const;
+/** A name, a partial ARN or an ARN, with an optional qualifier. Region and account are ignored. */
+const FUNCTION_NAME = /^(?:(?:arn:aws[a-z-]*:lambda:[^:]*:)?\d{12}:function:)?([^:]+)(?::([^:]+))?$/;
+const LATEST = '$LATEST';
+
+export interface InvokeRequest {
+  /** NAME or NAME@VERSION. */
+  readonly reference: string;
+  readonly type: (typeof INVOCATION_TYPES)[number];
+  readonly wantsLogTail: boolean;
+  readonly event: Buffer;
+}
+
+/** @throws ApiError */
+export function parseInvoke(
+  functionName: string,
+  qualifier: string | undefined,
+  headers: IncomingHttpHeaders,
+  body: Buffer,
+): InvokeRequest {
+  const type = choice('InvocationType', headers['x-amz-invocation-type'], INVOCATION_TYPES);
+  const wantsLogTail = choice('LogType', headers['x-amz-log-type'], ['None', 'Tail']) === 'Tail';
+  // Lambda itself ignores the client context of an asynchronous call.
+  if (headers['x-amz-client-context'] && type !== 'Event')
+    throw new ApiError('BAD_REQUEST', 'ClientContext is not supported; pass the data in the payload');
+  const event = body.length === 0 ? Buffer.from('{}') : body;
+  if (!isJson(event))
+    throw new LambdaError(
+      'BAD_REQUEST',
+      'InvalidRequestContentException',
+      'the payload is not valid JSON in UTF-8; with AWS CLI version 2, add --cli-binary-format raw-in-base64-out',
+    );
+  return { reference: referenceOf(functionName, qualifier), type, wantsLogTail, event };
+}
+
+/** The first choice is the default. */
+function choice<T extends string>(parameter: string, given: unknown, choices: readonly T[]): T {
+  const found = choices.find((each) => each === (given ?? choices[0]));
+  if (found === undefined)
+    throw new ApiError('BAD_REQUEST', `${parameter} must be one of ${choices.join(', ')}`);
+  return found;
+}
+
+function referenceOf(functionName: string, qualifier: string | undefined): string {
+  const [, name, suffix] = FUNCTION_NAME.exec(functionName) ?? [];
+  if (name === undefined)
+    throw new ApiError('BAD_REQUEST', 'FunctionName must be NAME, NAME:VERSION or the ARN of a function');
+  if (suffix && qualifier && suffix !== qualifier)
+    throw new ApiError('BAD_REQUEST', 'the version in FunctionName differs from Qualifier; give only one');
+  const version = suffix || qualifier || LATEST;
+  if (version === LATEST) return name;
+  if (/^\d+$/.test(version)) return `${name}@${version}`;
+  throw new ApiError(
+    'NOT_FOUND',
+    `${name}:${version.slice(0, 128)} names an alias, and aliases are not supported; use a version number or ${LATEST}`,
+  );
+}

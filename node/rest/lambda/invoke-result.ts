@@ -1,0 +1,55 @@
+/** The response to a synchronous Invoke that may have started. Its status is always 200. Pure. */
+import { type CallFailure, type ExecutedCall, LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
+
+/** Lambda's names for the failures that the platform detects. */
+const ERROR_TYPES: Partial<Record<CallFailure, string>> = {
+  timeout: 'Sandbox.Timedout',
+  crash: 'Runtime.ExitError',
+  memory: 'Runtime.OutOfMemory',
+};
+
+export interface InvokeResult {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly payload: Uint8Array;
+}
+
+interface CallFacts {
+  readonly requestId: string;
+  readonly version: string;
+  readonly wantsLogTail: boolean;
+}
+
+export function presentResult(call: ExecutedCall, facts: CallFacts): InvokeResult {
+  const { requestId, version, wantsLogTail } = facts;
+  const headers = {
+    'content-type': 'application/json',
+    'x-amzn-requestid': requestId,
+    'x-amz-executed-version': version,
+    ...(wantsLogTail && { 'x-amz-log-result': logTail(call, facts).toString('base64') }),
+  };
+  if (call.type === 'value') return { headers, payload: call.value };
+  const { type, message, stack } = call.error;
+  const error = {
+    errorMessage: message,
+    errorType: ERROR_TYPES[call.failure] ?? type,
+    requestId,
+    stackTrace: stack.split('\n').filter((line) => line !== ''),
+  };
+  return {
+    headers: { ...headers, 'x-amz-function-error': 'Unhandled' },
+    payload: Buffer.from(JSON.stringify(error)),
+  };
+}
+
+function logTail(call: ExecutedCall, { requestId, version }: CallFacts): Buffer {
+  const output = Buffer.from(call.logTail ?? [])
+    .toString()
+    .replace(/[^\n]$/, '$&\n');
+  const init = call.coldStartMs === undefined ? '' : `Init Duration: ${call.coldStartMs.toFixed(2)} ms\t`;
+  const tail = Buffer.from(
+    `START RequestId: ${requestId} Version: ${version}\n${output}END RequestId: ${requestId}\n` +
+      `REPORT RequestId: ${requestId}\tDuration: ${call.durationMs.toFixed(2)} ms\t${init}\n`,
+  ).subarray(-LOG_TAIL_BYTES);
+  // Clients decode it as UTF-8, so it must not start inside a character.
+  return tail.subarray(tail.findIndex((byte) => (byte & 0xc0) !== 0x80));
+}

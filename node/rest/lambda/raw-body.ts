@@ -1,0 +1,53 @@
+/** Reads request bodies unparsed, within a memory budget that all requests of a listener share. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
+import { ApiError, failureToError } from '../errors.ts';
+
+const BUDGET_BYTES = 256 * 1024 ** 2;
+/** Bodies up to this size are accepted even when large ones have used up the budget. */
+const SMALL_BYTES = 64 * 1024;
+
+export const eventTooLarge = (): ApiError =>
+  new ApiError('TOO_LARGE', `the event is larger than the limit of ${MAX_EVENT_BYTES} bytes; send less data`);
+
+export class RawBodies {
+  readonly #bodies = new WeakMap<FastifyRequest, Promise<Buffer>>();
+  #usedBytes = 0;
+
+  /** Can be called repeatedly. The body counts against the budget until the response ends. */
+  read(reply: FastifyReply): Promise<Buffer> {
+    const body = this.#bodies.get(reply.request) ?? this.#collect(reply);
+    this.#bodies.set(reply.request, body);
+    return body;
+  }
+
+  #collect({ raw: response, request: { raw: request } }: FastifyReply): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      const chunks: Buffer[] = [];
+      let size = 0;
+      const stop = (error: ApiError): void => {
+        request.off('data', onData).off('end', onEnd);
+        reject(error);
+      };
+      const onData = (chunk: Buffer): void => {
+        chunks.push(chunk);
+        size += chunk.length;
+        this.#usedBytes += chunk.length;
+        if (size > MAX_EVENT_BYTES) stop(eventTooLarge());
+        else if (size > SMALL_BYTES && this.#usedBytes > BUDGET_BYTES) {
+          const message = `requests in progress exceed this node's buffer of ${BUDGET_BYTES} bytes; try again`;
+          stop(failureToError({ code: 'QUEUE_FULL', message }));
+        }
+      };
+      const onEnd = (): void => resolve(Buffer.concat(chunks.splice(0), size));
+      const onClose = (): void => {
+        this.#usedBytes -= size;
+        if (!request.readableEnded) stop(new ApiError('BAD_REQUEST', 'the body ended early; send it again'));
+      };
+      if (response.destroyed) return onClose();
+      if (Number(request.headers['content-length']) > MAX_EVENT_BYTES) return stop(eventTooLarge());
+      response.once('close', onClose);
+      request.on('data', onData).once('end', onEnd);
+    });
+  }
+}

@@ -1,0 +1,75 @@
+/** AWS's own clients, installed from the machine's registries. They only ever get a loopback endpoint. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, renameSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
+
+const run = promisify(execFile);
+const PACKAGES = ['boto3==1.45.8', 'awscli==1.46.3'];
+/** Builds with the Go of Debian 12. */
+const GO_LIBRARY = 'github.com/aws/aws-lambda-go@v1.52.0';
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', PACKAGES.join('-'));
+
+export type Key = readonly [id: string, secret: string];
+
+/** No profile, proxy or metadata service of the machine takes part. */
+const env = {
+  PATH: process.env.PATH,
+  PYTHONPATH: CACHE,
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: '/dev/null',
+  AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+};
+
+export async function installClients(): Promise<void> {
+  if (existsSync(CACHE)) return;
+  const draft = `${CACHE}.${process.pid}`;
+  await run('python3', ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', draft, ...PACKAGES]);
+  renameSync(draft, CACHE);
+}
+
+export async function buildBootstrap(directory: string): Promise<void> {
+  mkdirSync(directory);
+  cpSync(join(import.meta.dirname, 'main.go'), join(directory, 'main.go'));
+  const go = (...words: string[]) =>
+    run('go', words, { cwd: directory, env: { ...process.env, CGO_ENABLED: '0' } });
+  await go('mod', 'init', 'function');
+  await go('get', GO_LIBRARY);
+  await go('build', '-tags', 'lambda.norpc', '-ldflags', '-s', '-o', 'bootstrap');
+}
+
+export async function awsCli(endpoint: string, [id, secret]: Key, words: readonly string[]): Promise<string> {
+  const options = { env: { ...env, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret } };
+  return (
+    await run(
+      'python3',
+      ['-m', 'awscli', '--endpoint-url', endpoint, '--region', 'us-east-1', ...words],
+      options,
+    )
+  ).stdout;
+}
+
+export class Boto3 implements Disposable {
+  readonly #child = spawn('python3', [join(import.meta.dirname, 'client.py')], {
+    env,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  readonly #lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
+
+  /** Returns the response, or that of the ClientError. */
+  async call(endpoint: string, key: Key, operation: string, parameters: object, config: object = {}) {
+    this.#child.stdin.write(
+      `${JSON.stringify({ endpoint, key, operation, arguments: parameters, config })}\n`,
+    );
+    const { value, done } = await this.#lines.next();
+    assert.ok(!done, 'boto3 raised an unexpected exception');
+    return JSON.parse(value);
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill();
+  }
+}
