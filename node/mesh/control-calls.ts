@@ -10,7 +10,8 @@ import { openStream } from './open-stream.ts';
 
 /** Much sooner than the other end gives up waiting. */
 const KEPT_MS = 10_000;
-const MAX_KEPT = 8;
+/** As many as a master has dispatches in flight to one node. */
+const MAX_KEPT = 64;
 
 interface Kept {
   readonly caller: ControlCaller;

@@ -10,6 +10,13 @@ const DAY_MS = 86_400_000;
 /** Members report these sums, and a larger number could not be written to a snapshot. */
 const bounded = (sum: number): number => Math.min(sum, Number.MAX_SAFE_INTEGER);
 
+/** How long a pipelined run used its lane. It is not charged for the wait behind other runs. */
+function turnMs({ result, startedAtMs }: Run, finishedAtMs: number): number {
+  if (result === null) return finishedAtMs - (startedAtMs ?? finishedAtMs);
+  const startupMs = result.startedAtMs - (result.preparedAtMs ?? result.startedAtMs);
+  return startupMs + Math.ceil(result.executionTimeNs / 1e6);
+}
+
 export class TenantTable implements Table {
   readonly rowTypes = ['tenant', 'tenant-account'] as const;
   readonly #tenants = new Map<string, Tenant>();
@@ -52,9 +59,12 @@ export class TenantTable implements Table {
   }
 
   /** A run is over: its last attempt counts, by when it ended. One that raced another is no run more. */
-  record({ spec, assignment, finishedAtMs }: Run): void {
+  record(run: Run): void {
+    const { spec, assignment, finishedAtMs } = run;
     if (this.isEmpty || assignment === null || finishedAtMs === null) return;
-    const wayMs = assignment.ways * Math.max(0, finishedAtMs - assignment.atMs);
+    const placedMs = finishedAtMs - assignment.atMs;
+    const heldMs = assignment.lane === undefined ? placedMs : Math.min(placedMs, turnMs(run, finishedAtMs));
+    const wayMs = assignment.ways * Math.max(0, heldMs);
     this.charge(tenantOf(spec), finishedAtMs, { wayMs, runs: spec.rivalOf === undefined ? 1 : 0 });
   }
 

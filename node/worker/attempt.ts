@@ -17,11 +17,19 @@ import type { CoRunnerTracker } from './co-runners.ts';
 import type { Executor, LaunchedProcess, LaunchOrder, ProcessEnd } from './exec/executor.ts';
 import { BorrowedRun, mayBorrow } from './instances/borrowed-run.ts';
 import type { ProcessPool } from './instances/process-pool.ts';
+import type { Turn } from './lanes.ts';
 import type { Instrument } from './profilers/types.ts';
 
 /** Why a worker won't take a dispatch. The master queues the run again, except after `STALE`. */
 export interface DispatchRefusal {
-  readonly code: 'STALE' | 'UNKNOWN_DOMAIN' | 'NO_TASK_FILE' | 'STOPPING' | 'FULL' | 'DISK_FULL';
+  readonly code:
+    | 'STALE'
+    | 'UNKNOWN_DOMAIN'
+    | 'NO_TASK_FILE'
+    | 'STOPPING'
+    | 'FULL'
+    | 'DISK_FULL'
+    | 'LANE_BUSY';
   readonly message: string;
 }
 
@@ -50,6 +58,8 @@ export class Attempt {
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
   /** Acquired and released by the worker. */
   readonly allocation: Allocation;
+  /** Its place in its lane, if it has one. Set and ended by the worker. */
+  turn: Turn | null = null;
   readonly trace: AttemptTrace;
   phase: 'running' | 'reporting' = 'running';
   readonly #deps: AttemptDependencies;
@@ -85,6 +95,7 @@ export class Attempt {
   stop(cause: StopCause): void {
     if (this.#cause !== null) return;
     this.#cause = cause;
+    this.turn?.withdraw();
     const { deployment, build } = this.dispatch;
     const isFunction = deployment !== undefined && build === undefined;
     const graceMs = this.dispatch.graceMs ?? (isFunction ? DEFAULT_GRACE_MS : 0);
@@ -95,6 +106,7 @@ export class Attempt {
 
   /** Stops it and gives up its result. */
   abandon(): void {
+    this.turn?.withdraw();
     this.#abandon.abort();
     this.#kill.abort();
   }

@@ -12,6 +12,8 @@ export type FenceVerdict = 'newer' | 'same' | 'stale';
 export class Fences {
   readonly #limit: number;
   readonly #seen = new Map<string, Fence & { readonly accepted: boolean }>();
+  /** Reused between evictions, because a new iterator would first skip every deleted entry. */
+  #oldest: Iterator<string, undefined> | null = null;
 
   /** Of more than `limit` runs those that were longest unheard of are forgotten. */
   constructor(limit: number) {
@@ -37,8 +39,10 @@ export class Fences {
   #put(runId: string, { term, attempt }: Fence, accepted: boolean): void {
     this.#seen.delete(runId);
     this.#seen.set(runId, { term, attempt, accepted });
-    const [oldest] = this.#seen.keys();
-    if (this.#seen.size > this.#limit && oldest !== undefined) this.#seen.delete(oldest);
+    if (this.#seen.size <= this.#limit) return;
+    this.#oldest ??= this.#seen.keys();
+    const oldest = this.#oldest.next().value;
+    if (oldest !== undefined) this.#seen.delete(oldest);
   }
 }
 

@@ -24,6 +24,7 @@ import { Fences, isNewer } from './fences.ts';
 import { ProcessPool } from './instances/process-pool.ts';
 import { ResidentSet } from './instances/resident-set.ts';
 import type { Residents } from './instances/types.ts';
+import { Lanes } from './lanes.ts';
 import { type Delivery, Outbox } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
 
@@ -58,12 +59,14 @@ export interface WorkerDependencies {
 const FENCES = 65536;
 const DEFAULT_OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const STOPPING = 'this node is stopping';
+const LANE_BUSY = { code: 'LANE_BUSY', message: 'an earlier run was still using its CPU' } as const;
 
 export class Worker implements AsyncDisposable {
   readonly #outputLimitBytes: number;
   readonly #deps: WorkerDependencies;
   readonly #outbox: Outbox;
   readonly #fences = new Fences(FENCES);
+  readonly #lanes: Lanes;
   readonly #company: CoRunnerTracker;
   readonly #pool: ProcessPool;
   readonly #residents: ResidentSet;
@@ -77,6 +80,7 @@ export class Worker implements AsyncDisposable {
   constructor(options: WorkerOptions, dependencies: WorkerDependencies) {
     this.#outputLimitBytes = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
     this.#deps = dependencies;
+    this.#lanes = new Lanes(dependencies.clock);
     this.#company = new CoRunnerTracker(dependencies.clock);
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
@@ -171,6 +175,7 @@ export class Worker implements AsyncDisposable {
       pool: this.#pool,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
     });
+    if (dispatch.lane !== undefined) attempt.turn = this.#lanes.enter(dispatch.lane);
     this.#attempts.add(attempt);
     attempt.accepted = this.#accept(attempt, ofRun);
     return attempt.accepted;
@@ -221,6 +226,7 @@ export class Worker implements AsyncDisposable {
     const { dispatch } = attempt;
     // Two attempts of a run may bear the same number and so the same working directory.
     await Promise.all(older.map((other) => other.gone));
+    if (attempt.turn !== null && !(await attempt.turn.granted)) return this.#decline(attempt, LANE_BUSY);
     const noWays = attempt.abandoned.aborted
       ? null
       : await attempt.trace.step('partition', () => attempt.allocation.acquireWays(), messageOf);
@@ -281,6 +287,7 @@ export class Worker implements AsyncDisposable {
       told = report;
       attempt.phase = 'reporting';
       await attempt.allocation.releaseWays();
+      attempt.turn?.end();
       const { runId, attempt: number, state } = report;
       const deliver = () => this.#outbox.send(report, attempt.abandoned);
       const delivery = await attempt.trace.step('result', deliver);
@@ -297,6 +304,7 @@ export class Worker implements AsyncDisposable {
     await attempt.allocation.release(attempt.isGone);
     this.#attempts.delete(attempt);
     attempt.markGone();
+    attempt.turn?.end();
   }
 
   /** Of two terms' attempts with the same number the one that wasn't given up. */

@@ -82,6 +82,8 @@ export const Dispatch = Type.Object({
   memoryBytes: Needs.properties.memoryBytes,
   /** CPUs' worth of time. Absent: only the node's limit applies. */
   cpuLimit: Needs.properties.cpus,
+  /** The worker executes the attempts of one lane one at a time, and answers each dispatch when its turn comes. */
+  lane: Type.Optional(RunId),
   /** That it may need to and from memory; absent: not known. */
   bandwidthBytesPerSecond: Type.Optional(amount()),
   /** Expected with 1, 2, … ways, relative to the whole cache; absent: more than it is lent would not help. */

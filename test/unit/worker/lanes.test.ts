@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_LANE_WAIT_MS } from '../../../node/worker/lanes.ts';
+import { settled } from '../../support/fake-clock.ts';
+import { WorkerBench } from './worker-bench.ts';
+
+const started = (bench: WorkerBench) => bench.launcher.programs.map(({ order }) => order.runId);
+const send = (bench: WorkerBench, ...ids: string[]) =>
+  ids.map((runId) => bench.dispatch({ runId, lane: 'l' }));
+
+test('a lane executes one attempt at a time, and does not wait for its report to be accepted', async () => {
+  await using bench = await WorkerBench.create();
+  bench.answer = async () => 'retry';
+  send(bench, 'a', 'b', 'c');
+  await settled();
+  assert.deepEqual(started(bench), ['a']);
+  bench.launcher.last.finish();
+  await settled();
+  assert.deepEqual(started(bench), ['a', 'b']);
+  assert.deepEqual(
+    bench.worker.capacity().runs.map(({ runId }) => runId),
+    ['b'],
+  );
+  assert.deepEqual(
+    bench.worker.held().map(({ phase }) => phase),
+    ['reporting', 'running', 'running'],
+  );
+});
+
+test('an attempt that is cancelled while it waits never starts, and does not free the lane', async () => {
+  await using bench = await WorkerBench.create();
+  const [, cancelled] = send(bench, 'a', 'b', 'c');
+  bench.worker.cancel('b', 1);
+  assert.equal(await cancelled, 'LANE_BUSY');
+  assert.deepEqual(started(bench), ['a']);
+  bench.launcher.last.finish();
+  await settled();
+  assert.deepEqual(started(bench), ['a', 'c']);
+});
+
+test('attempts behind a slow one are refused', async () => {
+  await using bench = await WorkerBench.create();
+  const answers = send(bench, 'a', 'b', 'c');
+  await bench.clock.pass(MAX_LANE_WAIT_MS);
+  assert.deepEqual(await Promise.all(answers), ['ok', 'LANE_BUSY', 'LANE_BUSY']);
+  bench.launcher.last.finish();
+  await settled();
+  assert.deepEqual(started(bench), ['a']);
+});
