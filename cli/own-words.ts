@@ -11,6 +11,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   tasks: 'task list',
   tenants: 'tenants',
   tokens: 'token list',
+  triggers: 'trigger list',
   webhooks: 'webhook',
 };
 

@@ -30,6 +30,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Register>>> = {
   submit: async () => (await import('./commands/submit.ts')).registerSubmit,
   array: async () => (await import('./commands/array.ts')).registerArray,
   schedule: async () => (await import('./commands/schedule.ts')).registerSchedule,
+  trigger: async () => (await import('./commands/trigger.ts')).registerTrigger,
   webhook: async () => (await import('./commands/webhook.ts')).registerWebhook,
   runs: async () => (await import('./commands/runs.ts')).registerRuns,
   'what-if': async () => (await import('./commands/what-if.ts')).registerWhatIf,

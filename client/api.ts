@@ -2119,6 +2119,97 @@ export type Training = {
   points: number;
 };
 
+export type Trigger = {
+  /** Name of the trigger. */
+  name: string;
+  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  tenant: string;
+  /** The function to run: NAME for its newest version, or NAME@VERSION. */
+  function_name: string;
+  /** The broker's URL, without credentials. */
+  url: string;
+  /** The queue to consume. It must exist. */
+  queue: string;
+  dead_letter_queue: string | null;
+  /** Maximum number of messages in progress. */
+  prefetch: number;
+  max_slowdown: number | null;
+  time_limit_seconds: number | null;
+  /** The options of its runs. Absent if none are set. */
+  options?: {
+    priority?: number | undefined;
+    retry?: {
+      times: number;
+      backoff_ms: number;
+      exits: Array<number> | null;
+      timeouts: boolean;
+    } | undefined;
+    needs?: {
+      /** Memory that is kept for it, bytes. It may use no more. */
+      memory_bytes?: number | undefined;
+      /** Reserved CPUs, such as 2 or 0.1. */
+      cpus?: number | undefined;
+    } | undefined;
+    requires?: Array<string> | undefined;
+    prefers?: Array<string> | undefined;
+    spread?: true | undefined;
+    race?: true | undefined;
+  } | undefined;
+  created_at: string;
+  created_by: string;
+  status: {
+    state: "connecting" | "consuming" | "stalled" | "disconnected";
+    error: string | null;
+    /** Messages received and not yet acknowledged. */
+    in_progress: number;
+    succeeded: number;
+    dead_lettered: number;
+    last_failure: string | null;
+  } | null;
+};
+
+export type TriggerList = {
+  triggers: Array<Trigger>;
+};
+
+export type TriggerRequest = {
+  /** Name of the trigger. */
+  name: string;
+  /** The function to run: NAME for its newest version, or NAME@VERSION. */
+  function_name: string;
+  /** amqp[s]://USER:PASSWORD@HOST[:PORT][/VHOST][?heartbeat=SECONDS]. The credentials are sealed and never returned. */
+  url: string;
+  /** The queue to consume. It must exist. */
+  queue: string;
+  dead_letter_queue?: string | null | undefined;
+  /** Maximum number of messages in progress. */
+  prefetch?: number | undefined;
+  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  max_slowdown?: number | undefined;
+  /** Seconds after which the program is killed; default: the function's limit, else the node's. */
+  time_limit_seconds?: number | undefined;
+  /** Among a tenant's runs, higher priorities start first. */
+  priority?: number | undefined;
+  /** Maximum number of retries after the program fails. Default: 0. */
+  retries?: number | undefined;
+  /** Delay before the first retry, doubled for each further one. Default: 1. */
+  backoff_seconds?: number | undefined;
+  /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
+  retry_on?: Array<number | "timeout"> | undefined;
+  /** Memory that is kept for it, bytes. It may use no more. */
+  memory_bytes?: number | undefined;
+  /** Reserved CPUs, such as 2 or 0.1. */
+  cpus?: number | undefined;
+  /** Labels that the node must have (`fsched start --label`). */
+  requires?: Array<string> | undefined;
+  /** Prefer the node with most of these labels, among those with free capacity. */
+  prefers?: Array<string> | undefined;
+  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  spread?: boolean | undefined;
+  /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
+  race?: boolean | undefined;
+};
+
 export type Upload = {
   /** The program. Its name may not contain a path. */
   file: Blob;
@@ -3270,6 +3361,69 @@ export type Paths = {
         200: {
           content: {
             "application/json": Webhook;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/triggers": {
+    /** List queue triggers. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": TriggerList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Run a function for each message in a RabbitMQ queue. The master first connects to the broker, and responds with 422 if the login fails or the queue does not exist. Repeating the request with other credentials replaces them. */
+    post: {
+      parameters: {};
+      requestBody: {
+        content: {
+          "application/json": TriggerRequest;
+        };
+      };
+      responses: {
+        201: {
+          content: {
+            "application/json": Trigger;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+  };
+  "/triggers/{name}": {
+    /** Show a queue trigger and its status. */
+    get: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Trigger;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Remove a queue trigger. Messages in progress return to the queue. Their runs continue, but send no reply. */
+    delete: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Trigger;
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;

@@ -45,6 +45,7 @@ export const NAVIGATION: readonly Group[] = [
     'Migrating from Lambda': 'docs/lambda.md',
     'Function URLs': 'docs/function-urls.md',
     Arrays: 'docs/arrays.md',
+    'RabbitMQ triggers': 'docs/triggers.md',
     Dependencies: 'docs/dependencies.md',
     Files: 'docs/files.md',
     Results: 'docs/results.md',

@@ -1,12 +1,14 @@
 /** Builds the master role, which is active only while this node leads. */
 import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
-import type { Run } from '../../protocols/schema/run.ts';
+import type { Output, Run } from '../../protocols/schema/run.ts';
 import { Master } from '../master/master.ts';
+import type { ConnectBroker } from '../net/broker.ts';
 import { DialRules } from '../net/dial-rules.ts';
 import { postBy } from '../net/http-post.ts';
 import { watchLag } from '../os/adapters.ts';
 import { presentEvent } from '../rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../service/master-lifecycle.ts';
+import { readOutput } from '../service/run-output.ts';
 import { EventLoopMonitor } from '../service/status/event-loop-monitor.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -24,6 +26,10 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
   const { common, tables, consensus, watch, traces } = parts;
   const { host, history } = parts;
 
+  const dialRules = new DialRules({ listen: config.listen, allowed: config.allowDial });
+  // Most clusters have no trigger, so the AMQP client is loaded on first use.
+  const connectBroker: ConnectBroker = async (...args) =>
+    (await import('../net/amqp.ts')).connectAmqp(dialRules, ...args);
   const masterParts = {
     history,
     ...common,
@@ -34,10 +40,9 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     keys,
     host,
     watch,
-    post: postBy(
-      { timeoutMs: WEBHOOK_TIMEOUT_MS },
-      new DialRules({ listen: config.listen, allowed: config.allowDial }),
-    ),
+    post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
+    connectBroker,
+    readOutput: (output: Output) => readOutput(output, shelf, (sha256) => parts.keeper.ensure(sha256)),
     eventOf: (run: Run) => presentEvent(run, tables.task(run.spec.taskId)?.name ?? null),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
     logger: log('master'),
@@ -58,5 +63,6 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
   health.add(() => loop.trouble);
   health.add(() => seat.master?.archiver.trouble);
   health.add(() => seat.master?.scheduler.trouble);
+  health.add(() => seat.master?.triggers.healthWarning);
   return { seat, master, loop };
 }

@@ -59,6 +59,7 @@ import { Speculation } from './runs/speculation.ts';
 import { Trainer } from './sizing/trainer.ts';
 import { WayPlanner } from './sizing/way-planner.ts';
 import { CronRunner } from './triggers/cron-runner.ts';
+import { type TriggerDependencies, TriggerService } from './triggers/queue/service.ts';
 import { ScheduleService } from './triggers/schedule-service.ts';
 import { WebhookSender, type WebhookSenderDependencies } from './triggers/webhook-sender.ts';
 import { WebhookService } from './triggers/webhook-service.ts';
@@ -74,7 +75,9 @@ export interface MasterOptions
   readonly maxUploadBytes: number;
 }
 
-export interface MasterDependencies extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'> {
+export interface MasterDependencies
+  extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
+    Pick<TriggerDependencies, 'connectBroker' | 'readOutput'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly tables: Tables;
   readonly history: RunHistory;
@@ -128,6 +131,7 @@ export class Master {
   readonly schedules: ScheduleService;
   readonly courier: WebhookSender;
   readonly webhooks: WebhookService;
+  readonly triggers: TriggerService;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
     const { consensus, mesh, shelf, watch } = dependencies;
@@ -228,6 +232,7 @@ export class Master {
     this.schedules = new ScheduleService({ ...dependencies, timekeeper: this.timekeeper, propose });
     this.courier = new WebhookSender({ ...dependencies, vault, propose });
     this.webhooks = new WebhookService({ ...dependencies, courier: this.courier, vault, propose });
+    this.triggers = new TriggerService({ ...dependencies, runs: this.runs, vault, propose });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
   }
 
@@ -252,9 +257,11 @@ export class Master {
     this.files.start();
     this.functions.start();
     this.#arrayController.start();
+    this.triggers.start();
   }
 
   stop(): void {
+    this.triggers.stop();
     this.#arrayController.stop();
     this.functions.stop();
     this.files.stop();

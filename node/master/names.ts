@@ -42,6 +42,7 @@ export function resolveWebhook(
 const REMEDIES = {
   function: 'deploy it, or upload its file with POST /controller/task/new first',
   schedule: 'GET /schedules lists them',
+  trigger: 'GET /triggers lists them',
   webhook: 'GET /webhooks lists them',
 } as const;
 

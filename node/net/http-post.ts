@@ -15,7 +15,7 @@ export interface PostFailure {
   readonly retryAfterMs?: number | null;
 }
 
-const forbidden = (host: string): string =>
+export const forbidden = (host: string): string =>
   `${host} is inside of a network: where that is meant, start the nodes with --allow-dial and its network`;
 
 /** Never rejects. */
@@ -64,7 +64,7 @@ function retryAfterMsOf({ 'retry-after': value = '', date = '' }: IncomingHttpHe
 }
 
 /** As `dns.lookup`, without the addresses that are not permitted. */
-const lookupBy =
+export const lookupBy =
   (rules: Pick<DialRules, 'permitsOutside'>): LookupFunction =>
   (host, options: LookupOptions, callback) => {
     lookup(host, { ...options, all: true }, (error, found: readonly LookupAddress[] = []) => {

@@ -77,7 +77,7 @@ export interface BackupSummary extends BackupHead {
   readonly missingRuns?: number;
   /** Names of tasks whose file no member had. */
   readonly withoutFile: readonly string[];
-  /** Names of tasks with secrets, which are sealed under a key that isn't in the backup. */
+  /** Names of tasks and triggers with secrets, which are sealed under a key that isn't in the backup. */
   readonly withSecrets: readonly string[];
 }
 
@@ -164,7 +164,10 @@ export function summaryOf({ head, tables, files }: Backup): BackupSummary {
     tasks: tasks.length,
     runs: [...tables.runs()].length + tables.archive.runCount,
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
-    withSecrets: tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name),
+    withSecrets: [
+      ...tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name),
+      ...tables.triggers.all().map(({ settings }) => `trigger ${settings.name}`),
+    ],
   };
 }
 

@@ -41,6 +41,7 @@ import { serviceRoutes } from './routes/service.ts';
 import { taskRoutes } from './routes/tasks.ts';
 import { tenantRoutes } from './routes/tenants.ts';
 import { tokenRoutes } from './routes/tokens.ts';
+import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayBeOld } from './staleness.ts';
 import { checkTenant } from './tenancy.ts';
@@ -122,6 +123,7 @@ export function buildApp(context: AppContext): App {
       eventRoutes,
       scheduleRoutes,
       webhookRoutes,
+      triggerRoutes,
       dashboardRoutes,
       clusterRoutes,
       predictorRoutes,

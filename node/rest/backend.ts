@@ -42,6 +42,7 @@ import type {
 import type { Wait } from '../master/runs/scheduling-loop.ts';
 import type { Receipt } from '../master/sizing/slowdown-estimate.ts';
 import type { TrainingView } from '../master/sizing/trainer.ts';
+import type { TriggerRequest, TriggerView } from '../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../master/triggers/webhook-service.ts';
 import type { BearerFault, Principal } from './principal.ts';
@@ -281,6 +282,10 @@ export interface RestBackend {
   /** `by`: who asks. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
   deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
+
+  triggers(): readonly TriggerView[];
+  createTrigger(request: TriggerRequest): Promise<Answer<TriggerView>>;
+  deleteTrigger(name: QualifiedName): Promise<Answer<TriggerView>>;
   addWorker(host: string): Promise<Answer<Member>>;
   removeWorker(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>>;
   drainWorker(id: string, drained: boolean): Promise<Answer<void>>;

@@ -47,6 +47,7 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'arrays', description: 'Many runs of one function, managed together.' },
         { name: 'files', description: 'Input and output files of runs.' },
         { name: 'schedules', description: 'Functions that are run by the clock.' },
+        { name: 'triggers', description: 'Functions that consume RabbitMQ queues.' },
         { name: 'webhooks', description: 'Who is told when runs are over.' },
         { name: 'cluster', description: 'Members, capacity and health.' },
         { name: 'predictor', description: 'How much cache a run is granted.' },

@@ -11,7 +11,12 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
 /** For what a secret is sealed. */
-export type Owner = `task ${string}` | `run ${string}` | `webhook ${string}` | `array ${string}`;
+export type Owner =
+  | `task ${string}`
+  | `run ${string}`
+  | `webhook ${string}`
+  | `array ${string}`
+  | `trigger ${string}`;
 
 export function keyIdOf(key: Uint8Array): KeyId {
   return createHash('sha256').update('fsched cluster key\0').update(key).digest('hex').slice(0, 32);

@@ -361,6 +361,15 @@ export class DaemonBackend implements RestBackend {
   deleteWebhook: RestBackend['deleteWebhook'] = (name) =>
     this.#withMaster((master) => master.webhooks.delete(name));
 
+  triggers: RestBackend['triggers'] = () =>
+    this.#deps.tables.triggers
+      .all()
+      .map((trigger) => this.#deps.master()?.triggers.view(trigger) ?? { trigger, status: null });
+  createTrigger: RestBackend['createTrigger'] = (request) =>
+    this.#withMaster((master) => master.triggers.create(request));
+  deleteTrigger: RestBackend['deleteTrigger'] = (name) =>
+    this.#withMaster((master) => master.triggers.remove(name));
+
   addWorker(host: string): Promise<Answer<Member>> {
     return this.#withMaster(() => this.#deps.invite(host));
   }

@@ -32,6 +32,7 @@ import { KeyId } from '../../protocols/schema/secret.ts';
 import { Profile, Task } from '../../protocols/schema/task.ts';
 import { Tenant, TenantAccount, TenantName } from '../../protocols/schema/tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../protocols/schema/token.ts';
+import { Trigger } from '../../protocols/schema/trigger.ts';
 import { WebhookId, WebhookState } from '../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
 import { bytesOf, specBytes } from '../arrays/view.ts';
@@ -91,6 +92,7 @@ export const Row = Type.Union([
   row('audit', { entry: AuditEntry }),
   row('file', { file: StoredFile }),
   row('schedule', { state: ScheduleState }),
+  row('trigger', { trigger: Trigger }),
   row('webhook', { state: WebhookState }),
   /** Continues the pending events of a webhook. Absent at level 1. */
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),

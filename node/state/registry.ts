@@ -16,6 +16,7 @@ import type { Table } from './table.ts';
 import { TaskTable } from './tasks.ts';
 import { TenantTable } from './tenants.ts';
 import { TokenTable } from './tokens.ts';
+import { TriggerTable } from './triggers.ts';
 import { VersionTable } from './versions.ts';
 import { WebhookTable } from './webhooks.ts';
 
@@ -39,6 +40,7 @@ export const createState = (retention: RunRetention) =>
     files: new FileTable(),
     arrays: new ArrayTable(),
     instances: new InstanceTable(),
+    triggers: new TriggerTable(),
   }) satisfies Record<string, Table>;
 
 export type State = Readonly<ReturnType<typeof createState>>;

@@ -213,6 +213,9 @@ export class Tables implements StateMachine<ApplyResult> {
   get webhooks(): Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {
     return this.#state.webhooks;
   }
+  get triggers(): Pick<State['triggers'], 'get' | 'all' | 'named'> {
+    return this.#state.triggers;
+  }
   versions(): TableVersions {
     return { ...this.#state.versions.counters };
   }
@@ -223,8 +226,10 @@ export class Tables implements StateMachine<ApplyResult> {
   }
   /** Whether nobody has done anything here yet: the only member, and the token that it was founded with, are no work. */
   get isEmpty(): boolean {
-    const { members, tokens, tasks, runs, archive, schedules, webhooks, files } = this.#state;
-    const isUnused = [tasks, runs, archive, schedules, webhooks, files].every((table) => table.isEmpty);
+    const { members, tokens, tasks, runs, archive, schedules, webhooks, files, triggers } = this.#state;
+    const isUnused = [tasks, runs, archive, schedules, webhooks, files, triggers].every(
+      (table) => table.isEmpty,
+    );
     return isUnused && tokens.hasOnlyFounding && members.all().length <= 1;
   }
 

@@ -31,6 +31,7 @@ import { KeyId, SealedSecrets } from './secret.ts';
 import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
+import { TRIGGER_COMMANDS } from './trigger.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
 const command = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
@@ -172,6 +173,7 @@ export const Command = Type.Union([
   /** Back or forth to a version that is known, 0: what the program ships with. */
   command('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
   ...ARRAY_COMMANDS,
+  ...TRIGGER_COMMANDS,
   /** Feature `instances`, like the next two. `STALE` unless it has the next generation. */
   command('instance-put', { instance: Instance, atMs: moment() }),
   command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),

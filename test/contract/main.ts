@@ -23,6 +23,7 @@ const PROGRAM = join(HOME, 'bin/schemathesis');
 const LEFT_OUT = {
   followEvents: 'its answer has no end',
   addWorker: 'it would dial whatever it is given',
+  createTrigger: 'it would dial whatever it is given',
   drainWorker: 'the only node would take no runs from then on',
   benchmarkTask: 'it answers when valgrind is done',
 };

@@ -118,6 +118,13 @@ export class SecretService {
           taskId: id,
           secrets: anew,
         }));
+      for (const { id, secrets, revision } of tables.triggers.all())
+        await this.#sealAnew(`trigger ${id}`, secrets, (anew) => ({
+          type: 'trigger-secrets',
+          id,
+          secrets: anew,
+          revision,
+        }));
       for (const { webhook } of tables.webhooks.all())
         await this.#sealAnew(`webhook ${webhook.id}`, webhook.secrets, (anew) => ({
           type: 'webhook-secrets',

@@ -19,7 +19,7 @@ const tags = ['webhooks'];
 /** What runs on the cluster leaves it by them, and their addresses may be secrets. */
 const scope = 'operate';
 
-function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
+export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
   const { own } = reachOf(request);
   return own === DEFAULT_TENANT ? name : `${own}/${name}`;
 }

@@ -13,6 +13,7 @@ import { MODEL_HANDLERS } from './models.ts';
 import { RUN_HANDLERS } from './runs.ts';
 import { SCHEDULE_HANDLERS } from './schedules.ts';
 import { TASK_HANDLERS } from './tasks.ts';
+import { TRIGGER_HANDLERS } from './triggers.ts';
 import { WEBHOOK_HANDLERS } from './webhooks.ts';
 
 const HANDLERS: Handlers = {
@@ -25,6 +26,7 @@ const HANDLERS: Handlers = {
   ...RUN_HANDLERS,
   ...SCHEDULE_HANDLERS,
   ...TASK_HANDLERS,
+  ...TRIGGER_HANDLERS,
   ...WEBHOOK_HANDLERS,
 };
 

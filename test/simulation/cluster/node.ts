@@ -137,6 +137,8 @@ export class WholeNode implements Listener {
         host: new CurveFitHost(),
         ownToken: null,
         post: async () => fail({ message: 'there is nobody outside' }),
+        connectBroker: () => Promise.reject(new Error('the simulation has no broker')),
+        readOutput: async () => null,
         eventOf: () => '',
         shelf: {
           path: () => '',

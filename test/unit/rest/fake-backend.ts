@@ -386,6 +386,10 @@ export class FakeBackend implements RestBackend {
     return unknownName('schedule', { name, tenant });
   }
 
+  triggers = () => [];
+  createTrigger = async (): Promise<Answer<never>> => fail({ code: 'UNPROCESSABLE', message: 'no broker' });
+  deleteTrigger = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no trigger' });
+
   readonly webhookRequests: (WebhookRequest & { readonly by: string })[] = [];
   webhooks = (): readonly WebhookView[] => [aWebhookView];
   async createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>> {

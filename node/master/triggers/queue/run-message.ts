@@ -1,0 +1,117 @@
+/** Turns one message into a run, and the finished run into a reply. Safe to repeat with the same key. */
+import { isUtf8 } from 'node:buffer';
+import { readJson } from '../../../../protocols/input/text.ts';
+import { MAX_PARAMETERS_BYTES } from '../../../../protocols/schema/fields.ts';
+import { type Answer, type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { isTerminal, type Output, type Run } from '../../../../protocols/schema/run.ts';
+import { readTraceParent } from '../../../../protocols/schema/trace.ts';
+import type { TriggerSettings } from '../../../../protocols/schema/trigger.ts';
+import type { Message } from '../../../net/broker.ts';
+import type { RunService } from '../../runs/run-service.ts';
+
+export interface MessageDependencies {
+  readonly runs: Pick<RunService, 'submit'>;
+  readonly watch: { finished(runId: string, signal: AbortSignal): Promise<Answer<Run>> };
+  /** Null if no reachable node has it. */
+  readonly readOutput: (output: Output) => Promise<Uint8Array | null>;
+}
+
+export interface MessageResult {
+  /** JSON; null if no reply is to be sent. */
+  readonly reply: string | null;
+  /** Why the message is to be dead-lettered. */
+  readonly failure: string | null;
+}
+
+/** Any other refusal, such as a full queue or a missing function, is not the message's fault. */
+const INVALID: ReadonlySet<ApiFailure['code']> = new Set([
+  'BAD_REQUEST',
+  'TOO_LARGE',
+  'UNPROCESSABLE',
+  'CONFLICT',
+]);
+
+/** A failure is temporary: the caller tries again. */
+export async function runMessage(
+  {
+    message,
+    key,
+    settings,
+  }: { readonly message: Message; readonly key: string; readonly settings: TriggerSettings },
+  { runs, watch, readOutput }: MessageDependencies,
+  signal: AbortSignal,
+): Promise<Answer<MessageResult>> {
+  // Binary values arrive with replacement characters: two ids could look equal, and a reply would go astray.
+  if ([message.id, message.replyTo, message.correlationId].some((text) => text?.includes('\ufffd')))
+    return succeed({ reply: null, failure: 'message_id, reply_to and correlation_id must be UTF-8 text' });
+  const event = eventOf(message.body);
+  if (!event.ok) return succeed(rejection(message, event.error));
+  const { tenant, functionName, maxSlowdown, timeLimitMs, options } = settings;
+  const traceparent = readTraceParent(message.traceparent);
+  const submitted = await runs.submit({
+    ...options,
+    ...{ tenant, functionName, maxSlowdown, timeLimitMs },
+    ...(traceparent !== null && { traceparent }),
+    parameters: event.value,
+    secrets: [],
+    idempotencyKey: key,
+  });
+  if (!submitted.ok)
+    return INVALID.has(submitted.error.code) ? succeed(rejection(message, submitted.error)) : submitted;
+  const finished = isTerminal(submitted.value)
+    ? submitted
+    : await watch.finished(submitted.value.spec.id, signal);
+  if (!finished.ok) return finished;
+  const { spec, state, error } = finished.value;
+  const failure =
+    state === 'succeeded' ? null : `run ${spec.id} ${state}${error === null ? '' : `: ${error}`}`;
+  if (message.replyTo === null) return succeed({ reply: null, failure });
+  const reply = await replyOf(finished.value, readOutput);
+  return reply === null
+    ? fail({ code: 'UNAVAILABLE', message: `no reachable node has the result of run ${spec.id}` })
+    : succeed({ reply, failure });
+}
+
+function eventOf(body: Uint8Array): Answer<string | null> {
+  if (body.length === 0) return succeed(null);
+  if (body.length > MAX_PARAMETERS_BYTES)
+    return fail({
+      code: 'TOO_LARGE',
+      message: `the message has ${body.length} bytes, but the limit is ${MAX_PARAMETERS_BYTES}; send a reference to the data instead`,
+    });
+  const json = readJson(body);
+  return json.ok
+    ? succeed(json.value.text)
+    : fail({ code: 'BAD_REQUEST', message: `the message body ${json.error}` });
+}
+
+function rejection({ replyTo }: Message, { code, message }: ApiFailure): MessageResult {
+  const error =
+    code === 'CONFLICT'
+      ? 'the message_id was already used with a different body; give each message its own id'
+      : message;
+  const reply = JSON.stringify({ run_id: null, state: 'rejected', code, error });
+  return { reply: replyTo === null ? null : reply, failure: error };
+}
+
+/** Null if the output cannot be read at the moment. */
+async function replyOf(
+  { spec, state, error, result }: Run,
+  read: MessageDependencies['readOutput'],
+): Promise<string | null> {
+  const head = { run_id: spec.id, state, error, exit_status: result?.exitStatus ?? null };
+  if (result === null || result.exception) return JSON.stringify({ ...head, exception: result?.exception });
+  const { value, stdout } = result;
+  // The value is embedded as text, because parsing it would round large integers.
+  const withValue = (json: string): string => `${JSON.stringify(head).slice(0, -1)},"value":${json}}`;
+  if (value && 'json' in value) return withValue(value.json);
+  const stored = await read(value ? { ...value, kind: 'blob', truncated: false } : stdout);
+  if (stored === null) return null;
+  const bytes = Buffer.from(stored);
+  if (value) return withValue(bytes.toString());
+  return JSON.stringify({
+    ...head,
+    ...(isUtf8(bytes) ? { stdout: bytes.toString() } : { stdout_base64: bytes.toString('base64') }),
+    stdout_truncated: stdout.truncated,
+  });
+}

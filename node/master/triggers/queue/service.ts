@@ -1,0 +1,158 @@
+/** Creates and removes queue triggers, and runs one consumer for each trigger in the table. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
+import type { Cancel } from '../../../lib/ports.ts';
+import type { CapacityBoard } from '../../../membership/capacity-board.ts';
+import { type Credentials, reasonOf } from '../../../net/broker.ts';
+import type { Tables } from '../../../state/tables.ts';
+import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
+import { requireFeature } from '../../cluster/feature-level.ts';
+import { type QualifiedName, resolveFunction, unknownName } from '../../names.ts';
+import { type Propose, unavailable } from '../../propose.ts';
+import { requireOptions } from '../../runs/option-checks.ts';
+import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
+
+/** Each has its own connection from the master. */
+const MAX_TRIGGERS = 100;
+
+export interface TriggerRequest {
+  readonly settings: TriggerSettings;
+  readonly credentials: Credentials;
+  readonly createdBy: string;
+}
+
+export interface TriggerView {
+  readonly trigger: Trigger;
+  /** Null on a node that is not master. */
+  readonly status: ConsumerStatus | null;
+}
+
+export interface TriggerDependencies extends ConsumerDependencies {
+  readonly tables: Tables;
+  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly vault: Pick<SecretService, 'seal' | 'open'>;
+  readonly propose: Propose;
+}
+
+export class TriggerService {
+  readonly #deps: TriggerDependencies;
+  readonly #consumers = new Map<string, QueueConsumer>();
+  readonly #stopping = new AbortController();
+  #unsubscribe: Cancel | null = null;
+
+  constructor(dependencies: TriggerDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#deps.tables.onApplied(({ type }) => {
+      if (type === 'trigger-put' || type === 'trigger-delete' || type === 'tenant-delete') this.#reconcile();
+    });
+    this.#reconcile();
+  }
+
+  stop(): void {
+    this.#unsubscribe?.();
+    this.#stopping.abort();
+    for (const consumer of this.#consumers.values()) consumer.stop();
+    this.#consumers.clear();
+  }
+
+  /** Every tenant can read health warnings, so this names no trigger or broker. */
+  get healthWarning(): string | null {
+    const count = [...this.#consumers.values()].filter(({ status }) => status.error !== null).length;
+    if (count === 0) return null;
+    return `${count === 1 ? '1 trigger is' : `${count} triggers are`} disconnected or stalled; "fsched trigger list" shows the cause`;
+  }
+
+  view(trigger: Trigger): TriggerView {
+    return { trigger, status: this.#consumers.get(trigger.id)?.status ?? null };
+  }
+
+  /** Repeating a request replaces the credentials of its trigger. */
+  async create({ settings, credentials, createdBy }: TriggerRequest): Promise<Answer<TriggerView>> {
+    const { tables, vault, propose, random, clock } = this.#deps;
+    const valid = this.#validate(settings);
+    if (!valid.ok) return valid;
+    const existing = tables.triggers.named(settings);
+    const reachable = await this.#probe(settings, credentials);
+    if (!reachable.ok) return reachable;
+    const id = existing?.id ?? random.id();
+    const sealed = await vault.seal(`trigger ${id}`, [
+      { name: 'USERNAME', value: Buffer.from(credentials.username) },
+      { name: 'PASSWORD', value: Buffer.from(credentials.password) },
+    ]);
+    if (!sealed.ok) return sealed;
+    const login = { id, secrets: sealed.value, revision: (existing?.revision ?? 0) + 1 };
+    const trigger = { settings, createdAtMs: clock.nowMs(), createdBy, ...existing, ...login };
+    const outcome = await propose(
+      existing ? { type: 'trigger-secrets', ...login } : { type: 'trigger-put', trigger },
+    );
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (outcome.value.ok) return succeed(this.view(trigger));
+    if (outcome.value.code === 'STALE') return fail(STALE_KEY);
+    return fail({
+      code: 'CONFLICT',
+      message: `another request changed trigger ${settings.name} or its function; try again`,
+    });
+  }
+
+  async remove(name: QualifiedName): Promise<Answer<TriggerView>> {
+    const trigger = this.#deps.tables.triggers.named(name);
+    if (trigger === undefined) return unknownName('trigger', name);
+    const view = this.view(trigger);
+    const outcome = await this.#deps.propose({ type: 'trigger-delete', id: trigger.id });
+    return outcome.ok ? succeed(view) : unavailable(outcome.error);
+  }
+
+  #validate(settings: TriggerSettings): Answer<unknown> {
+    const { tables } = this.#deps;
+    for (const gate of [
+      requireFeature('triggers', this.#deps),
+      requireOptions(settings.options ?? {}, this.#deps),
+    ])
+      if (!gate.ok) return gate;
+    const existing = tables.triggers.named(settings);
+    if (existing && !isDeepStrictEqual(existing.settings, settings))
+      return fail({
+        code: 'CONFLICT',
+        message: `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,
+      });
+    if (!existing && tables.triggers.all().length >= MAX_TRIGGERS)
+      return fail({
+        code: 'CONFLICT',
+        message: `the cluster has reached the limit of ${MAX_TRIGGERS} triggers; remove one first`,
+      });
+    return resolveFunction(tables, { tenant: settings.tenant, name: settings.functionName });
+  }
+
+  async #probe(settings: TriggerSettings, credentials: Credentials): Promise<Answer<void>> {
+    const { signal } = this.#stopping;
+    try {
+      (await this.#deps.connectBroker(settings, credentials, signal)).close();
+      return succeed(undefined);
+    } catch (error) {
+      if (signal.aborted) return unavailable({ code: 'NOT_LEADER', leader: null });
+      return fail({
+        code: 'UNPROCESSABLE',
+        message: `the master cannot use queue ${settings.queue} at ${settings.url}: ${reasonOf(error)}`,
+      });
+    }
+  }
+
+  #reconcile(): void {
+    const { triggers } = this.#deps.tables;
+    for (const [id, consumer] of this.#consumers) {
+      if (triggers.get(id)) continue;
+      consumer.stop();
+      this.#consumers.delete(id);
+    }
+    for (const trigger of triggers.all()) {
+      if (this.#consumers.has(trigger.id)) continue;
+      const consumer = new QueueConsumer(trigger, this.#deps);
+      this.#consumers.set(trigger.id, consumer);
+      consumer.start();
+    }
+  }
+}
