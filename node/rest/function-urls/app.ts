@@ -38,6 +38,14 @@ export function buildFunctionUrlApp(domain: string, context: AppContext): App {
   const serve = (_request: unknown, reply: FastifyReply): Promise<void> => gateway.serve(reply);
   // The hook responds before fastify would parse the body.
   app.all(ROUTE, { config: { isDirect: () => true }, onRequest: serve }, serve);
+  app.setNotFoundHandler(({ method }, reply) => {
+    const allow = app.supportedMethods.join(', ');
+    const error = new ApiError(
+      'METHOD_NOT_ALLOWED',
+      `function URLs do not support ${method}; use one of ${allow}`,
+    );
+    return reply.code(error.statusCode).header('allow', allow).send(error.toJSON());
+  });
   return app;
 }
 

@@ -113,6 +113,8 @@ test('the URL listener serves only functions that opted in, and trusts no local 
       status,
       JSON.stringify([name, headers]),
     );
+  const { port } = new URL(rest.urlOf('open'));
+  assert.equal((await fetch(`http://127.0.0.1:${port}`, { method: 'PROPFIND' })).status, 405);
   for (const size of [5, 7]) {
     const body = Buffer.alloc(size * 1024 ** 2);
     assert.equal(
