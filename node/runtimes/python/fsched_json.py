@@ -6,6 +6,15 @@ import sys
 
 Namespace = type(sys.implementation)
 
+try:
+    from _json import encode_basestring, make_encoder, make_scanner
+
+    HOOKS = {"object_hook": None, "object_pairs_hook": None, "parse_constant": float}
+    scan = make_scanner(Namespace(strict=True, parse_float=float, parse_int=int, **HOOKS))
+except Exception:
+    # Another interpreter: calling these raises TypeError, which selects the public module.
+    encode_basestring = make_encoder = scan = None
+
 
 class RuntimeFailure(Exception):
     """A failure that the runtime detects. Its arguments are the exception type to report and the message."""
@@ -21,10 +30,7 @@ def convert(value: object) -> int | float:
 def decode(data: bytes) -> object:
     text = data.decode()
     try:
-        from _json import make_scanner
-
-        hooks = {"object_hook": None, "object_pairs_hook": None, "parse_constant": float}
-        value, end = make_scanner(Namespace(strict=True, parse_float=float, parse_int=int, **hooks))(text, 0)
+        value, end = scan(text, 0)
         if end == len(text):
             return value
     except Exception:
@@ -36,11 +42,9 @@ def decode(data: bytes) -> object:
 
 def encode(value: object) -> bytes:
     try:
-        from _json import encode_basestring, make_encoder
-
         # The last three are sort_keys, skipkeys and allow_nan.
         encoder = make_encoder({}, convert, encode_basestring, None, ":", ",", False, False, False)
-    except (ImportError, TypeError):
+    except TypeError:
         import json
 
         text = json.dumps(value, default=convert, ensure_ascii=False, allow_nan=False, separators=(",", ":"))

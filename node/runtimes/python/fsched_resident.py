@@ -53,7 +53,8 @@ class Server:
         os._exit(0)
 
     def call(self, request_id: str, deadline_ms: int, event: bytes) -> Any:
-        arguments = fsched_json.decode(event.strip()), LambdaContext(request_id, deadline_ms)
+        context = LambdaContext(request_id, deadline_ms) if self._argument_count > 1 else None
+        arguments = fsched_json.decode(event.strip()), context
         return self.handler(*arguments[: self._argument_count])
 
     def resolve(self, request_id: str, value: object) -> None:
