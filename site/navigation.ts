@@ -41,6 +41,7 @@ export const NAVIGATION: readonly Group[] = [
     'Quick start': 'README.md',
     Deploying: 'docs/deploying.md',
     Functions: 'docs/functions.md',
+    'Direct invocation': 'docs/invocations.md',
     Handlers: 'docs/handlers.md',
     'Migrating from Lambda': 'docs/lambda.md',
     'Function URLs': 'docs/function-urls.md',

@@ -24,6 +24,12 @@ export interface RouteDependencies {
   readonly clock: Clock;
 }
 
+interface Period {
+  peak: number;
+  /** Absent until an event has been sampled. */
+  inputSize?: number | null;
+}
+
 interface Queued {
   readonly call: Call;
   readonly sinceMs: number;
@@ -40,8 +46,8 @@ export class Route {
   #queue: Queued[] = [];
   #queuedBytes = 0;
   #sent = 0;
-  #period: { peak: number; inputSize?: number | null } = { peak: 0 };
-  #previous = this.#period;
+  #period: Period = { peak: 0 };
+  #previous: Period = { peak: 0 };
   #shortage: Shortage | undefined;
   #lastRefusal: string | undefined;
 

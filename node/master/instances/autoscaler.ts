@@ -44,8 +44,9 @@ export class Autoscaler {
   }
 
   report(from: NodeId, loads: readonly FunctionLoad[]): Shortage[] {
-    this.#loads.report(from, loads, this.#deps.clock.monotonicMs());
     const scalers = loads.flatMap(({ taskId }) => this.scalerOf(taskId) ?? []);
+    for (const { task, wanted } of scalers) if (wanted === 0) this.#deps.demands.arrive(tenantOf(task));
+    this.#loads.report(from, loads, this.#deps.clock.monotonicMs());
     this.reconsider(scalers);
     return scalers.flatMap(({ shortage }) => shortage ?? []);
   }
@@ -83,7 +84,6 @@ export class Autoscaler {
       demands.compare(tenantOf(a.task), tenantOf(b.task)) ||
       a.allocated - b.allocated ||
       a.grownAtMs - b.grownAtMs;
-    for (const { task } of this.#short) demands.arrive(tenantOf(task));
     const candidates = [...this.#short].sort(order);
     for (let next = candidates[0]; next !== undefined; next = candidates[0]) {
       if (this.#isShort(next) && mayGrow(next) && next.grow()) candidates.sort(order);

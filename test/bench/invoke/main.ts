@@ -1,0 +1,30 @@
+/**
+ * Direct and durable invocations beside their peers. Needs wrk, and installs functions-framework into the user's cache.
+ *
+ *     npm run bench:invoke -- [warm] [hop] [cold] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
+ */
+import assert from 'node:assert/strict';
+import { cpus } from 'node:os';
+import { parseArgs } from 'node:util';
+import { findProgram } from '../peers/tools.ts';
+import { cold, hop, soak, warm } from './direct.ts';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { calls: { type: 'string', default: '1000000' }, baseline: { type: 'string' } },
+});
+const parts: Record<string, () => Promise<unknown>> = {
+  warm,
+  hop,
+  cold,
+  soak: () => soak(Number(values.calls)),
+};
+assert.ok(findProgram('wrk'), 'wrk is not installed');
+for (const name of positionals)
+  assert.ok(name in parts, `${name} is not one of ${Object.keys(parts).join(', ')}`);
+
+console.log(`${cpus().length} x ${cpus()[0]?.model}`);
+for (const name of positionals.length > 0 ? positionals : Object.keys(parts)) {
+  console.log(`\n${name}`);
+  await parts[name]?.();
+}

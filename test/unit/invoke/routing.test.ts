@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CallStats, summarize } from '../../../node/invoke/call-stats.ts';
+import { FunctionLogs } from '../../../node/invoke/function-logs.ts';
+import { LEASE_MS } from '../../../node/invoke/invocations.ts';
+import { MAX_QUEUED_CALLS } from '../../../node/invoke/policy.ts';
+import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';
+import { keyOfFunction } from '../../../node/state/task-versions.ts';
+import { NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
+import { cluster } from './fixture.ts';
+
+const f = handlerTask('f', { maxInstances: 1 });
+
+test('calls continue without a master until the lease ends, and resume with one', async () => {
+  const { call, within, pass, state, master } = cluster([f]);
+  await within(100, call(f));
+  master.stop();
+  state.hasMaster = false;
+  await pass(LEASE_MS - 1000);
+  assert.equal(await within(2000, call(f, 10, 1)), 'value');
+  assert.deepEqual([await call(f), state.open], ['UNAVAILABLE', 0]);
+  state.hasMaster = true;
+  master.start();
+  assert.equal(await within(1500, call(f)), 'value');
+});
+
+test('a call that may have started is not repeated', async () => {
+  const { call, within, faults, state } = cluster([f]);
+  faults.set(NODE_A, NODE_LOST).set(NODE_B, NODE_LOST);
+  assert.deepEqual([await within(2000, call(f)), state.started], ['error', 1]);
+});
+
+test('a call that a node cannot start moves, and fails soon if no node can', async () => {
+  for (const broken of [[NODE_A], [NODE_B], [NODE_A, NODE_B]]) {
+    const { call, within, faults } = cluster([f]);
+    for (const node of broken) faults.set(node, notStarted('no interpreter'));
+    assert.equal(await within(4000, call(f)), broken.length === 2 ? 'UNAVAILABLE' : 'value');
+  }
+});
+
+test('the queue is bounded in length and time, and refused or abandoned calls never start', async () => {
+  const { call, within, pass, state } = cluster([f]);
+  await within(100, call(f, QUEUE_TIMEOUT_MS + 2000));
+  const queued = Promise.all(Array.from({ length: MAX_QUEUED_CALLS }, () => call(f)));
+  assert.equal(await within(10, call(f)), 'QUEUE_FULL');
+  assert.deepEqual(new Set(await within(QUEUE_TIMEOUT_MS + 1000, queued)), new Set(['QUEUE_FULL']));
+  let isGone = false;
+  await within(
+    10,
+    call(f, 10, 0, () => isGone),
+  );
+  isGone = true;
+  await pass(2000);
+  assert.equal(state.started, 1);
+});
+
+test('calls that wait for a deleted version go to the previous one', async () => {
+  const { call, within, pass, apply, tables } = cluster([f, { ...f, id: 'f2' }]);
+  const calls = Promise.all([call(f, 500), call(f, 500), call(f, 500, 1)]);
+  await pass(100);
+  apply({ type: 'task-delete', taskId: 'f2', atMs: 1, keepsVersions: true });
+  assert.deepEqual(await within(3000, calls), Array(3).fill('value'));
+  assert.deepEqual(
+    tables.instances.all().map(({ spec }) => spec.taskId),
+    ['f'],
+  );
+});
+
+test("a log flood displaces only its own function's entries", () => {
+  const g = handlerTask('g');
+  const logs = new FunctionLogs(cluster([f, g]));
+  logs.writerFor(g)({ requestId: null, stream: 'stdout', text: 'kept' });
+  logs.writerFor(f)({ requestId: null, stream: 'stdout', text: 'x'.repeat(2 ** 20) });
+  const lengths = [f, g].map((task) =>
+    logs.read(keyOfFunction(task), 0).reduce((sum, { text }) => sum + text.length, 0),
+  );
+  assert.deepEqual(lengths, [256 * 1024, 4]);
+});
+
+test('percentiles over several intervals are within 5 %', () => {
+  const stats = new CallStats();
+  for (let ms = 1; ms <= 1000; ms++)
+    stats.record({ task: f, answer: succeed(NODE_LOST), latencyMs: ms }, ms * 100);
+  const { errors, p50Ms, p99Ms } = summarize(stats.read(keyOfFunction(f), 100_000));
+  assert.ok(errors === 1000 && Math.abs(Number(p50Ms) - 500) < 25 && Math.abs(Number(p99Ms) - 990) < 50);
+  assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000), []);
+});
