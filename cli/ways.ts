@@ -7,7 +7,7 @@ import { displayWidth } from './display-width.ts';
 import { formatBytes, plural } from './format.ts';
 import { TABLE_WIDTH, truncate } from './table.ts';
 
-export type DrawnNode = Pick<Worker, 'name' | 'alive' | 'enforcement' | 'llc'>;
+export type DrawnNode = Pick<Worker, 'name' | 'alive' | 'enforcement' | 'llc' | 'instances'>;
 type DrawnRun = Domain['runs'][number];
 
 /** A node that is down lends nothing: what was last heard of its ways is no news any more. */
@@ -133,10 +133,11 @@ function legend(
     glyph === POOL && limit !== '' ? `${glyph} ${meaning} (${limit} % bandwidth)` : `${glyph} ${meaning}`,
   );
   const runs = domains.flatMap((domain) => domain.runs);
+  const instanceIds = new Set(nodes.flatMap(({ instances = [] }) => instances.map(({ id }) => id)));
   const lines = runs.map((run) => {
     const number = numbers.get(run.run_id);
     const cell = number === undefined ? { glyph: POOL } : runCell(number, run.hold);
-    const facts = describeRun(run);
+    const facts = `${instanceIds.has(run.run_id) ? 'instance, ' : ''}${describeRun(run)}`;
     return `${paint(cell, colour)} ${truncate(printable(run.run_id), width - facts.length - 4, 'middle')}: ${facts}`;
   });
   return [[...seen, ...(runs.length === 0 ? ['no runs'] : [])].join('   '), ...lines];

@@ -1012,6 +1012,18 @@ export type ListedWorker = {
   labels: Array<string>;
   ways: number | null;
   free_ways: number | null;
+  /** Reserved for the runs and instances on the node. */
+  reserved?: {
+    cpus: number;
+    memory_bytes: number;
+  } | undefined;
+  /** Resident instances. One that has cache ways also appears among the `runs` of its LLC domain. */
+  instances?: Array<{
+    id: string;
+    task_id: string | null;
+    /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
+    state: "active" | "releasing" | "idle" | "draining";
+  }> | undefined;
   /** Last-level caches; empty while nothing is known of the node. */
   llc: Array<Domain>;
   total_cache: number | null;
@@ -1616,6 +1628,8 @@ export type RunList = {
   /** How many there are on all pages. */
   total: number;
   next: string | null;
+  /** Older archived runs that `search` did not read. Absent if it read all. Other filters let it search further back. */
+  unsearched?: number | undefined;
 };
 
 export type RunRequest = {
@@ -2336,6 +2350,18 @@ export type Worker = {
   labels: Array<string>;
   ways: number | null;
   free_ways: number | null;
+  /** Reserved for the runs and instances on the node. */
+  reserved?: {
+    cpus: number;
+    memory_bytes: number;
+  } | undefined;
+  /** Resident instances. One that has cache ways also appears among the `runs` of its LLC domain. */
+  instances?: Array<{
+    id: string;
+    task_id: string | null;
+    /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
+    state: "active" | "releasing" | "idle" | "draining";
+  }> | undefined;
   /** Last-level caches; empty while nothing is known of the node. */
   llc: Array<Domain>;
 };
@@ -2778,6 +2804,10 @@ export type Paths = {
           state?: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | undefined;
           /** Id of the task. */
           task_id?: string | undefined;
+          /** Only runs of this function in the caller's tenant, in any version. Use `task_id` for one version. */
+          function_name?: string | undefined;
+          /** Words, in any case. Each must start the run id or node id, or occur in NAME@VERSION, the node name or the error. */
+          search?: string | undefined;
           /** At most this many; 100 when absent. */
           limit?: number | undefined;
           /** Go on where another page ended, whose `next` this is. */

@@ -1,13 +1,14 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
+import { timesOf } from '../../node/present/run-times.ts';
 import { describeReceipt } from '../../node/present/slowdown-text.ts';
 import { describeRace } from '../../node/present/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
-import { findRun, findTask, nodeNames, pageOfRuns, tellMore } from '../lookup.ts';
-import { show } from '../output.ts';
+import { findRun, findTask, nodeNames, pageOfRuns, refuseOlderMaster, tellMore } from '../lookup.ts';
+import { note, show } from '../output.ts';
 import { describePhases } from '../run-phases.ts';
 import { describeChoice } from '../run-result.ts';
 import { type Column, formatPairs, formatTable, type Pair } from '../table.ts';
@@ -17,6 +18,7 @@ export function registerRuns(program: Command): void {
     .description('runs, newest first; or all about one run')
     .option('--state <state>', 'only runs in this state, such as queued, running or failed')
     .option('--task <task>', 'only runs of this task')
+    .option('--search <words>', 'only runs whose id, function, node or error matches every word')
     .option('--limit <n>', 'at most this many', '20')
     .action(showRuns);
   withStaleOption(withApiOptions(runs.command('show <run>')))
@@ -27,6 +29,7 @@ export function registerRuns(program: Command): void {
 interface RunsFlags extends ApiFlags {
   readonly state?: Run['state'];
   readonly task?: string;
+  readonly search?: string;
   readonly limit: string;
 }
 
@@ -38,13 +41,9 @@ const columnsOf = (nameOf: (node: string) => string): readonly Column<Run>[] => 
   { title: 'WAYS', value: (run) => String(run.ways), align: 'right' },
   { title: 'TRY', value: (run) => String(run.attempts), align: 'right' },
   { title: 'NODE', value: ({ node }) => (node === null ? '' : nameOf(node)), cut: 'end' },
-  { title: 'TOOK', value: took, align: 'right' },
+  { title: 'TOTAL', value: (run) => formatSeconds(timesOf(run, Date.now()).totalSeconds), align: 'right' },
   { title: 'CREATED', value: (run) => formatAge(Date.now() - Date.parse(run.created_at)) },
 ];
-
-function took({ started_at: start, finished_at: end }: Run): string {
-  return start === null || end === null ? '' : formatSeconds((Date.parse(end) - Date.parse(start)) / 1000);
-}
 
 async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<void> {
   const client = makeClient(flags);
@@ -52,12 +51,16 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
     const run = await findRun(client, wanted);
     return show(flags, run, describeRun);
   }
+  if (flags.search !== undefined) await refuseOlderMaster(client, '--search');
   const query = {
     state: flags.state,
+    search: flags.search,
     limit: wholeNumber('--limit', flags.limit),
     task_id: flags.task === undefined ? undefined : (await findTask(client, flags.task)).task_id,
   };
   const page = await pageOfRuns(client, query);
+  if (page.unsearched)
+    note(`${page.unsearched} older runs were not searched; add --task or --state to search further back`);
   const nameOf = flags.json || page.runs.length === 0 ? String : await nodeNames(client);
   show(flags, page, ({ runs, total }) => {
     if (runs.length === 0) return ['no such runs: "fsched run TASK SIZE" makes one'];

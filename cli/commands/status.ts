@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Cluster, HealthAnswer } from '../../client/index.ts';
+import { cpuUsage } from '../../node/present/cpu-usage.ts';
 import { BASE_LEVEL } from '../../protocols/schema/features.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -60,7 +61,7 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
       `${alive.length} up, ${cluster.members.length - alive.length} down; ${plural(cluster.voters.length, 'voter')}${workers}`,
     ],
     ['ways', `${sum((member) => member.free_ways)} of ${sum((member) => member.ways)} free (${enforcement})`],
-    ['runs', `${cluster.running} running, ${cluster.queued} queued`],
+    ['runs', `${cluster.running} running, ${cluster.queued} queued${describeCpus(cluster)}`],
   ];
 }
 
@@ -70,4 +71,9 @@ function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster):
   const behind = members.filter((member) => !member.alive || (member.feature_level ?? level) < next);
   if (next === level || behind.length === 0) return `level ${level}`;
   return `level ${level}; for level ${next}, upgrade or start ${behind.map(({ name }) => name).join(', ')}`;
+}
+
+function describeCpus({ members, queued }: Cluster): string {
+  const cpus = cpuUsage(members);
+  return queued > 0 && cpus?.isFull ? `; the CPUs are full (${cpus.reserved} of ${cpus.total} reserved)` : '';
 }

@@ -15,9 +15,10 @@ export function formatBytes(bytes: number): string {
 /** `640 µs`, `12.3 ms`, `4.21 s`, `3 min 20 s`. */
 export function formatSeconds(seconds: number): string {
   if (seconds < 0.001) return `${Math.round(seconds * 1e6)} µs`;
-  if (seconds < 1) return `${(seconds * 1000).toPrecision(3)} ms`;
+  if (seconds < 0.9995) return `${(seconds * 1000).toPrecision(3)} ms`;
   if (seconds < 100) return `${seconds.toPrecision(3)} s`;
-  return `${Math.floor(seconds / 60)} min ${Math.round(seconds % 60)} s`;
+  const whole = Math.round(seconds);
+  return `${Math.floor(whole / 60)} min ${whole % 60} s`;
 }
 
 /** How long ago, roughly: `3 s ago`, `5 min ago`, `2 h ago`, `4 d ago`. */

@@ -10,27 +10,36 @@ export interface Phase {
 
 /**
  * Empty for a run that was never placed. What isn't known, as of runs of older versions, belongs to the phase that ends
- * next.
+ * next. With `nowMs`, an unfinished run also gets its current phase.
  */
-export function phasesOf({
-  created_at,
-  assigned_at,
-  started_at,
-  finished_at,
-  result,
-  race,
-}: RunDetail): readonly Phase[] {
+export function phasesOf(
+  {
+    created_at,
+    assigned_at,
+    started_at,
+    finished_at,
+    result,
+    race,
+    state,
+    earlier_attempts: earlier = [],
+  }: RunDetail,
+  nowMs?: number,
+): readonly Phase[] {
   if (assigned_at === null) return [];
   // A run that its second attempt has won tells the times of that one, before which the first had its place.
   const beatenAt = race?.beaten_node
     ? new Date(Date.parse(assigned_at) - 1000 * race.after_seconds).toISOString()
     : null;
+  const nowIf = (current: typeof state): string | null =>
+    state === current && nowMs !== undefined ? new Date(nowMs).toISOString() : null;
   const ends = [
-    ['queued', beatenAt ?? assigned_at],
+    ['queued', earlier[0]?.started_at],
+    ['earlier attempts', earlier.at(-1)?.finished_at],
+    [earlier.length === 0 ? 'queued' : 'requeued', nowIf('queued') ?? beatenAt ?? assigned_at],
     ['straggling', beatenAt && assigned_at],
     ['preparing', result?.prepared_at],
-    ['starting', started_at],
-    ['running', result?.ended_at],
+    ['starting', started_at ?? nowIf('assigned')],
+    ['running', result?.ended_at ?? nowIf('running')],
     ['reporting', finished_at],
   ] as const;
   const phases: Phase[] = [];

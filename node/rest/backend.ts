@@ -80,6 +80,8 @@ export interface RunView {
 }
 
 export interface RunPage {
+  /** Archived runs that a text search did not read. */
+  readonly unsearched?: number;
   /** Newest first. */
   readonly runs: readonly Pick<RunView, 'run' | 'functionName'>[];
   /** How many there are on all pages. */
@@ -89,6 +91,10 @@ export interface RunPage {
 }
 
 export interface RunFilter {
+  /** Only runs of any version of this function. */
+  readonly function?: QualifiedName;
+  /** Words that a run must match; see `textMatcher`. */
+  readonly search?: string;
   readonly state: RunState | null;
   readonly taskId: string | null;
   /** Of this tenant and its parts; null: of all. */

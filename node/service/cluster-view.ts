@@ -1,6 +1,8 @@
 /** What one node knows of the cluster, put together for people: REST's `/cluster`, and `fsched inspect`. */
+
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Member } from '../../protocols/schema/member.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../protocols/schema/views.ts';
 import { OBJECTIONS } from '../consensus/objections.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
@@ -11,6 +13,7 @@ import type { Mesh } from '../mesh/types.ts';
 import { hostOf, isLoopback } from '../net/addresses.ts';
 import type { Tables } from '../state/tables.ts';
 import type { ApplyResult } from '../state/types.ts';
+import { holdersByNode, sumReservations } from './reservations.ts';
 
 /** People are told sooner than the scheduler goes by it. */
 const SOONER_MS = 1_500;
@@ -31,6 +34,7 @@ export interface ClusterViewDependencies {
 export function viewCluster(dependencies: ClusterViewDependencies): ClusterView {
   const { tables, consensus, clusterId } = dependencies;
   const status = consensus.status();
+  const holders = holdersByNode(tables);
   const members = tables.members().map((member) => ({
     ...viewMember(member, status, dependencies),
     drained: tables.isDrained(member.id),
@@ -39,6 +43,13 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
       tables.lent.runsOn(member.id) +
       (tables.isDrained(member.id) ? tables.instances.onNode(member.id).length : 0),
     lag: lagOf(member.id, status),
+    reserved: sumReservations(
+      holders.get(member.id) ?? [],
+      dependencies.board.get(member.id)?.notice.domains ?? [],
+    ),
+    instances: tables.instances
+      .onNode(member.id)
+      .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
   const reasons = [
     ...healthReasons(status, members),

@@ -1,4 +1,5 @@
 /** Pages of runs, merged from the run table and the archive. Only segments that can contribute to a page are read. */
+
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { isWithin } from '../../protocols/schema/tenant.ts';
@@ -7,6 +8,10 @@ import { sumOf } from '../history/segment.ts';
 import type { RunFilter } from '../rest/backend.ts';
 import type { Tables } from '../state/tables.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
+import { taskMatcher, textMatcher } from './run-search.ts';
+
+/** A text search has no index, so it reads only this many of the newest segments that pass the other filters. */
+const SEARCHED_SEGMENTS = 20;
 
 const serialOf = (run: Run | undefined): number => run?.serial ?? 0;
 
@@ -14,40 +19,62 @@ export async function listRuns(
   filter: RunFilter,
   { tables, history }: { readonly tables: Tables; readonly history: RunHistory },
 ): Promise<Page> {
-  if (tables.archive.segments.length === 0) return pageOfRuns([...tables.runs()], filter);
+  const search = filter.search?.trim() ?? '';
+  const hasTask = taskMatcher(filter, tables);
+  const passes = (run: Run): boolean => matchesFilter(run, filter) && hasTask(run.spec.taskId);
+  // A whole id is found through the index, however old the run is.
+  const exact = search === '' ? undefined : await history.run(search);
+  if (exact && passes(exact)) return { runs: [exact], total: 1, next: null };
+  const hasText = textMatcher(search, tables);
+  const isWanted = (run: Run): boolean => passes(run) && hasText(run);
+  if (tables.archive.segments.length === 0) return pageOfRuns([...tables.runs()], filter, isWanted);
   const { after, limit } = filter;
   const anchor = after && (await history.run(after.id));
   // If the last run of the previous page has expired, its creation time stands in for it.
   const isOlder = (serial: number, createdAtMs: number): boolean =>
     after === null || (anchor ? serial < serialOf(anchor) : createdAtMs <= after.createdAtMs);
-  const isCandidate = (run: Run): boolean =>
-    matchesFilter(run, filter) && isOlder(serialOf(run), run.spec.createdAtMs);
+  const isCandidate = (run: Run): boolean => isOlder(serialOf(run), run.spec.createdAtMs);
 
-  const recent = [...tables.runs()].filter((run) => matchesFilter(run, filter));
-  const segments = tables.archive.segments.filter((segment) => countMatches(segment, filter) > 0);
-  const total = recent.length + sumOf(segments, (segment) => countMatches(segment, filter));
+  const count = (segment: Segment): number => countMatches(segment, filter, hasTask);
+  const recent = [...tables.runs()].filter(isWanted);
+  const segments = tables.archive.segments
+    .filter((segment) => count(segment) > 0)
+    .sort((a, b) => b.maxSerial - a.maxSerial);
+  const unsearched = search === '' ? 0 : sumOf(segments.splice(SEARCHED_SEGMENTS), count);
+  let total = recent.length + (search === '' ? sumOf(segments, count) : 0);
   // One more than the limit shows whether there is a next page.
   let newest = recent
     .filter(isCandidate)
     .slice(-(limit + 1))
     .reverse();
-  for (const segment of segments.sort((a, b) => b.maxSerial - a.maxSerial)) {
-    if (newest.length > limit && serialOf(newest.at(-1)) > segment.maxSerial) break;
-    if (!isOlder(segment.minSerial, segment.minCreatedAtMs)) continue;
-    const archived = (await history.segments.read(segment)).filter(isCandidate);
-    newest = [...newest, ...archived].sort((a, b) => serialOf(b) - serialOf(a)).slice(0, limit + 1);
+  for (const segment of segments) {
+    // A text search reads each segment, to count its matches.
+    if (search === '') {
+      if (newest.length > limit && serialOf(newest.at(-1)) > segment.maxSerial) break;
+      if (!isOlder(segment.minSerial, segment.minCreatedAtMs)) continue;
+    }
+    const archived = (await history.segments.read(segment)).filter(isWanted);
+    if (search !== '') total += archived.length;
+    newest = [...newest, ...archived.filter(isCandidate)]
+      .sort((a, b) => serialOf(b) - serialOf(a))
+      .slice(0, limit + 1);
   }
   const last = newest.length > limit ? newest[limit - 1]?.spec : undefined;
   return {
     runs: newest.slice(0, limit),
     total,
+    ...(unsearched > 0 && { unsearched }),
     next: last ? { id: last.id, createdAtMs: last.createdAtMs } : null,
   };
 }
 
-function countMatches({ tenant, listed }: Segment, filter: RunFilter): number {
+function countMatches(
+  { tenant, listed }: Segment,
+  filter: RunFilter,
+  hasTask: (id: string) => boolean,
+): number {
   if (filter.within !== null && !isWithin(tenant, filter.within)) return 0;
   return sumOf(listed, ({ taskId, state, count }) =>
-    (filter.taskId ?? taskId) === taskId && (filter.state ?? state) === state ? count : 0,
+    hasTask(taskId) && (filter.state ?? state) === state ? count : 0,
   );
 }

@@ -17,8 +17,11 @@ export const matchesFilter = (run: Run, filter: RunFilter): boolean =>
   (filter.within === null || isWithin(tenantOf(run.spec), filter.within));
 
 /** @param all all runs, in the order of their creation */
-export function pageOfRuns(all: readonly Run[], filter: RunFilter): Page {
-  const isWanted = (run: Run): boolean => matchesFilter(run, filter);
+export function pageOfRuns(
+  all: readonly Run[],
+  filter: RunFilter,
+  isWanted = (run: Run): boolean => matchesFilter(run, filter),
+): Page {
   const wanted = all.filter(isWanted);
   const left = filter.after === null ? wanted : olderThan(all, filter.after).filter(isWanted);
   const runs = left.slice(-filter.limit).reverse();

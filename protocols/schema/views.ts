@@ -30,6 +30,7 @@ import {
   Ways,
   whole,
 } from './fields.ts';
+import { InstanceState } from './instance.ts';
 import { LimitStatus } from './limits.ts';
 import { Member } from './member.ts';
 
@@ -65,6 +66,17 @@ export const MemberView = Type.Object({
   runs: Type.Optional(whole({ description: 'That it carries out, by the tables.' })),
   lag: Type.Optional(
     nullable(whole({ description: 'Log entries that it lacks; null where the master has not heard it.' })),
+  ),
+  reserved: Type.Optional(
+    Type.Object(
+      { cpus: amount(), memoryBytes: whole() },
+      { description: 'Reserved for the runs and instances on the node.' },
+    ),
+  ),
+  instances: Type.Optional(
+    Type.Array(
+      Type.Object({ id: Type.String(), taskId: Type.String(), tenant: Type.String(), state: InstanceState }),
+    ),
   ),
 });
 export type MemberView = Value<typeof MemberView>;

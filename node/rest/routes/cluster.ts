@@ -1,4 +1,5 @@
 /** The cluster: its workers and its state. */
+
 import type { Static } from 'typebox';
 import { unwrap } from '../errors.ts';
 import {
@@ -19,6 +20,7 @@ import {
   WorkerParams,
 } from '../schemas/cluster.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
+import { reachOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const ADDED = 'worker node successfully added';
@@ -37,7 +39,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       summary: 'Show the cluster',
       response: { 200: Cluster, ...masterErrors() },
     },
-    handler: async () => presentCluster(backend.cluster()),
+    handler: async (request) => presentCluster(backend.cluster(), reachOf(request).within),
   });
 
   app.route({
@@ -131,7 +133,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       summary: 'System information of the workers by id',
       response: { 200: WorkerMap, ...masterErrors() },
     },
-    handler: async () => presentWorkerMap(backend.cluster().members),
+    handler: async (request) => presentWorkerMap(backend.cluster().members, reachOf(request).within),
   });
 
   app.route({

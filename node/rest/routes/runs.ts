@@ -20,7 +20,7 @@ import {
   RunParams,
   RunQuery,
 } from '../schemas/runs.ts';
-import { type Reach, reachOf, sees } from '../tenancy.ts';
+import { qualify, type Reach, reachOf, sees } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext } from './context.ts';
 
@@ -53,9 +53,18 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       response: { 200: RunList, ...masterErrors() },
     },
     handler: async (request) => {
-      const { state = null, task_id: taskId = null, ...page } = request.query;
+      const { state = null, task_id: taskId = null, function_name: name, search, ...page } = request.query;
       const { within } = reachOf(request);
-      return presentRuns(await backend.runs({ state, taskId, within, ...readPage(page) }));
+      return presentRuns(
+        await backend.runs({
+          state,
+          taskId,
+          within,
+          ...(name && { function: qualify(request, name) }),
+          ...(search && { search }),
+          ...readPage(page),
+        }),
+      );
     },
   });
 

@@ -4,7 +4,9 @@ import Type, { type Static } from 'typebox';
 import { machine, TableVersions } from '../../../protocols/schema/capacity.ts';
 import { advertisedLevel } from '../../../protocols/schema/features.ts';
 import { LogLevel, NodeId, nullable, Term } from '../../../protocols/schema/fields.ts';
+import { InstanceState } from '../../../protocols/schema/instance.ts';
 import { Member } from '../../../protocols/schema/member.ts';
+import { isWithin } from '../../../protocols/schema/tenant.ts';
 import { PLAIN_WORD } from '../../../protocols/schema/text.ts';
 import { ClusterView, DomainView, MemberView } from '../../../protocols/schema/views.ts';
 import { jsonOf, jsonProperties, nullableProperties, toJson } from '../json.ts';
@@ -74,6 +76,20 @@ const Worker = named('Worker', {
   labels: Type.Array(Type.String(), { description: 'What its operator says that it is good for.' }),
   ways: nullable(Type.Integer({ description: 'Ways of all domains.' })),
   free_ways: nullable(Type.Integer()),
+  reserved: Type.Optional(jsonOf(MemberView.properties.reserved)),
+  instances: Type.Optional(
+    Type.Array(
+      Type.Object({
+        id: Type.String(),
+        task_id: nullable(Type.String({ description: "Null for another tenant's instance." })),
+        state: jsonOf(InstanceState),
+      }),
+      {
+        description:
+          'Resident instances. One that has cache ways also appears among the `runs` of its LLC domain.',
+      },
+    ),
+  ),
   llc: Type.Array(Domain, {
     description: 'Last-level caches; empty while nothing is known of the node.',
   }),
@@ -84,7 +100,8 @@ const UNKNOWN = Object.fromEntries(Object.keys(machineProperties).map((key) => [
   readonly [K in keyof typeof machineProperties]: null;
 };
 
-export function presentWorker(view: MemberView): WorkerJson {
+/** @param within the tenant whose functions the caller may see; null for all */
+function presentWorker(view: MemberView, within: string | null): WorkerJson {
   const { member, role, host, alive, drained = false, runs = 0, lag = null, lastHeardMs, capacity } = view;
   const {
     domains,
@@ -124,6 +141,14 @@ export function presentWorker(view: MemberView): WorkerJson {
     ways: total((domain) => domain.ways),
     free_ways: total((domain) => domain.freeWays),
     llc: toJson(domains),
+    ...(view.reserved && { reserved: toJson(view.reserved) }),
+    ...(view.instances && {
+      instances: view.instances.map(({ id, taskId, tenant, state }) => ({
+        id,
+        task_id: within === null || isWithin(tenant, within) ? taskId : null,
+        state,
+      })),
+    }),
   };
 }
 
@@ -197,9 +222,14 @@ export const WorkerMap = Type.Record(Type.String(), ListedWorker, {
   examples: [{ '12D3KooWExample': { ...workerExample, ...originalsOf(workerExample) } }],
 });
 
-export const presentWorkerMap = (views: readonly MemberView[]): Static<typeof WorkerMap> =>
+export const presentWorkerMap = (
+  views: readonly MemberView[],
+  within: string | null,
+): Static<typeof WorkerMap> =>
   Object.fromEntries(
-    views.map(presentWorker).map((worker) => [worker.id, { ...worker, ...originalsOf(worker) }]),
+    views
+      .map((view) => presentWorker(view, within))
+      .map((worker) => [worker.id, { ...worker, ...originalsOf(worker) }]),
   );
 
 export const WorkerParams = Type.Object({
@@ -300,7 +330,7 @@ export const Cluster = Type.Object(
 );
 export type ClusterJson = Static<typeof Cluster>;
 
-export function presentCluster(view: ClusterView): ClusterJson {
+export function presentCluster(view: ClusterView, within: string | null): ClusterJson {
   const { term, leader, configuration, commitIndex, appliedIndex, lastIndex } = view.consensus;
   const { health, versions, queued, running } = view;
   return {
@@ -310,6 +340,6 @@ export function presentCluster(view: ClusterView): ClusterJson {
     feature_level: advertisedLevel(view),
     ...toJson(configuration),
     ...toJson({ commitIndex, appliedIndex, lastIndex, health, versions, queued, running }),
-    members: view.members.map(presentWorker),
+    members: view.members.map((member) => presentWorker(member, within)),
   };
 }

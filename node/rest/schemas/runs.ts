@@ -1,7 +1,7 @@
 /** Runs as JSON. */
 
 import Type, { type Static } from 'typebox';
-import { nullable, RunId, TaskId } from '../../../protocols/schema/fields.ts';
+import { FunctionName, nullable, RunId, TaskId } from '../../../protocols/schema/fields.ts';
 import {
   CacheUse,
   Enforcement,
@@ -325,6 +325,12 @@ export const RunList = Type.Object(
   {
     runs: Type.Array(RunSummary),
     ...pageProperties,
+    unsearched: Type.Optional(
+      Type.Integer({
+        description:
+          'Older archived runs that `search` did not read. Absent if it read all. Other filters let it search further back.',
+      }),
+    ),
   },
   {
     title: 'RunList',
@@ -337,6 +343,18 @@ export type RunListJson = Static<typeof RunList>;
 export const RunQuery = Type.Object({
   state: Type.Optional(Type.Enum([...RUN_STATES])),
   task_id: Type.Optional(TaskId),
+  function_name: Type.Optional({
+    ...FunctionName,
+    description:
+      "Only runs of this function in the caller's tenant, in any version. Use `task_id` for one version.",
+  }),
+  search: Type.Optional(
+    Type.String({
+      maxLength: 200,
+      description:
+        'Words, in any case. Each must start the run id or node id, or occur in NAME@VERSION, the node name or the error.',
+    }),
+  ),
   ...PageQuery,
 });
 
@@ -351,10 +369,11 @@ export const OutputQuery = Type.Object({
   ),
 });
 
-export const presentRuns = ({ runs, total, next }: RunPage): RunListJson => ({
+export const presentRuns = ({ runs, total, next, unsearched }: RunPage): RunListJson => ({
   runs: runs.map(presentRun),
   total,
   next: next && formatCursor(next),
+  ...(unsearched !== undefined && { unsearched }),
 });
 
 export const presentRun = ({ run, functionName }: RunPage['runs'][number]): RunSummaryJson => ({

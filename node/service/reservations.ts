@@ -1,0 +1,36 @@
+/** The CPUs and memory that runs and instances have reserved on a node, according to the replicated state. */
+import type { DomainCapacity } from '../../protocols/schema/capacity.ts';
+import type { Assignment, RunSpec } from '../../protocols/schema/run.ts';
+import type { MemberView } from '../../protocols/schema/views.ts';
+import { reservedCpus, roundCpus } from '../state/cpus.ts';
+import { isAlone } from '../state/lent-ways.ts';
+import type { Tables } from '../state/tables.ts';
+
+interface Holder {
+  readonly spec: RunSpec;
+  readonly assignment: Assignment;
+}
+
+/** The runs of one lane share a reservation, so only one of them is listed. */
+export function holdersByNode(tables: Tables): ReadonlyMap<string, readonly Holder[]> {
+  const lanes = new Map<string, Holder>();
+  for (const { spec, assignment, state } of tables.activeRuns())
+    if (assignment !== null && state !== 'queued')
+      lanes.set(assignment.lane ?? spec.id, { spec, assignment });
+  const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
+  return Map.groupBy([...lanes.values(), ...instances], ({ assignment }) => assignment.node);
+}
+
+export function sumReservations(
+  holders: readonly Holder[],
+  domains: readonly DomainCapacity[],
+): NonNullable<MemberView['reserved']> {
+  let cpus = 0;
+  let memoryBytes = 0;
+  for (const { spec, assignment } of holders) {
+    const exclusive = isAlone(spec) ? domains.find(({ id }) => id === assignment.domain) : undefined;
+    cpus += exclusive?.cpus.length ?? reservedCpus(spec);
+    memoryBytes += spec.needs?.memoryBytes ?? 0;
+  }
+  return { cpus: roundCpus(cpus), memoryBytes };
+}

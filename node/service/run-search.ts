@@ -1,0 +1,27 @@
+/** The parts of a run filter that need the names of functions and nodes. */
+import type { Run } from '../../protocols/schema/run.ts';
+import type { RunFilter } from '../rest/backend.ts';
+import type { Tables } from '../state/tables.ts';
+
+export function taskMatcher(
+  { taskId, function: wanted }: RunFilter,
+  tables: Tables,
+): (id: string) => boolean {
+  const versions = wanted && new Set(tables.versionsOf(wanted.name, wanted.tenant).map(({ id }) => id));
+  return (id) => (taskId ?? id) === id && (versions?.has(id) ?? true);
+}
+
+/** Every word must start the run's id or its node's id, or occur in its NAME@VERSION, node name or error. */
+export function textMatcher(search: string, tables: Tables): (run: Run) => boolean {
+  const words = search.toLowerCase().match(/\S+/g);
+  if (words === null) return () => true;
+  return ({ spec, assignment, error }) => {
+    const task = tables.task(spec.taskId);
+    const node = assignment?.node ?? '';
+    const ids = [spec.id.toLowerCase(), node.toLowerCase()];
+    const text = [task && `${task.name}@${task.version ?? 1}`, tables.member(node)?.name, error]
+      .join(' ')
+      .toLowerCase();
+    return words.every((word) => text.includes(word) || ids.some((id) => id.startsWith(word)));
+  };
+}

@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { RunDetail } from '../../../client/index.ts';
+import { formatSeconds } from '../../../node/lib/format.ts';
+import { phasesOf } from '../../../node/present/run-phases.ts';
+import { timesOf } from '../../../node/present/run-times.ts';
+
+const at = (seconds: number): string => new Date(1000 * seconds).toISOString();
+const run = { created_at: at(0), assigned_at: at(0), started_at: at(23), finished_at: at(44) };
+
+test('waiting and running add up to the total, including the time between assignment and start', () => {
+  const times = (changes: Partial<RunDetail>) => Object.values(timesOf({ ...run, ...changes }, 60_000));
+  assert.deepEqual(times({}), [23, 21, 44]);
+  assert.deepEqual(times({ finished_at: null }), [23, 37, 60]);
+  assert.deepEqual(times({ started_at: null }), [44, null, 44]);
+  assert.deepEqual(times({ started_at: at(-1) }), [0, 44, 44]);
+});
+
+test('phases separate earlier attempts from the queue, and reach the present', () => {
+  const earlier_attempts = [{ started_at: at(1), finished_at: at(20) }];
+  const retried = { ...run, state: 'running', assigned_at: at(22), finished_at: null, earlier_attempts };
+  assert.deepEqual(
+    phasesOf(retried as RunDetail, 60_000).map(({ name, toMs }) => `${name} ${toMs / 1000}`),
+    ['queued 1', 'earlier attempts 20', 'requeued 22', 'starting 23', 'running 60'],
+  );
+});
+
+test('a duration that rounds up moves to the next unit', () => {
+  assert.deepEqual([0.9998, 119.7].map(formatSeconds), ['1.00 s', '2 min 0 s']);
+});
