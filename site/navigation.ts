@@ -50,6 +50,7 @@ export const NAVIGATION: readonly Group[] = [
     Dependencies: 'docs/dependencies.md',
     Files: 'docs/files.md',
     Results: 'docs/results.md',
+    Dashboard: 'docs/dashboard.md',
     Questions: 'docs/faq.md',
     'Beside others': 'docs/comparison.md',
   }),

@@ -1,7 +1,9 @@
 /** The parts of a run filter that need the names of functions and nodes. */
+
 import type { Run } from '../../protocols/schema/run.ts';
 import type { RunFilter } from '../rest/backend.ts';
 import type { Tables } from '../state/tables.ts';
+import { numbered } from '../state/task-versions.ts';
 
 export function taskMatcher(
   { taskId, function: wanted }: RunFilter,
@@ -15,13 +17,12 @@ export function taskMatcher(
 export function textMatcher(search: string, tables: Tables): (run: Run) => boolean {
   const words = search.toLowerCase().match(/\S+/g);
   if (words === null) return () => true;
+  const tasks = numbered(tables.tasks().filter(({ staged }) => !staged));
+  const labels = new Map(tasks.map(({ id, name, version }) => [id, `${name}@${version}`]));
   return ({ spec, assignment, error }) => {
-    const task = tables.task(spec.taskId);
     const node = assignment?.node ?? '';
     const ids = [spec.id.toLowerCase(), node.toLowerCase()];
-    const text = [task && `${task.name}@${task.version ?? 1}`, tables.member(node)?.name, error]
-      .join(' ')
-      .toLowerCase();
+    const text = [labels.get(spec.taskId), tables.member(node)?.name, error].join(' ').toLowerCase();
     return words.every((word) => text.includes(word) || ids.some((id) => id.startsWith(word)));
   };
 }

@@ -13,9 +13,11 @@ type Code = Refusal['code'] | 'UNREACHABLE';
 export class ApiFailure extends Error {
   override readonly name = 'ApiFailure';
   readonly code: Code;
+  readonly response: { readonly headers: Headers; readonly body: unknown } | undefined;
 
-  constructor(code: Code, message: string) {
+  constructor(code: Code, message: string, response?: ApiFailure['response']) {
     super(message);
+    this.response = response;
     this.code = code;
   }
 }
@@ -69,14 +71,18 @@ async function sendOnce(request: Request): Promise<Response> {
     response = await fetch(request, { cache: 'no-store' });
   } catch (cause) {
     if (request.signal.aborted) throw cause;
-    throw new ApiFailure('UNREACHABLE', 'this node does not answer');
+    throw new ApiFailure('UNREACHABLE', 'This node is not responding');
   }
   noteDate(response.headers.get('date'));
   if (response.ok) return response;
   const said: Partial<Refusal> | null = await response.json().catch(() => null);
   const ofProxy = said === null ? explainProxyError(response.status, location.origin) : null;
   if (ofProxy !== null) throw new ApiFailure(response.status === 413 ? 'TOO_LARGE' : 'UNREACHABLE', ofProxy);
-  throw new ApiFailure(said?.code ?? 'INTERNAL', said?.message ?? `the answer was ${response.status}`);
+  throw new ApiFailure(
+    said?.code ?? 'INTERNAL',
+    said?.message ?? `The request failed with HTTP status ${response.status}`,
+    { headers: response.headers, body: said },
+  );
 }
 
 export type Call<T> = Promise<{ readonly data?: T; readonly response: Response }>;

@@ -2,9 +2,12 @@
 
 import type { Worker } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
+import { cpuUsage } from '../present/cpu-usage.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { EventList } from './event-list.tsx';
+import { QueueNotice } from './queue-notice.tsx';
+import { addressOf } from './route.ts';
 import { lendable } from './segments.ts';
 import { cluster, mayOperate, runs } from './state.ts';
 import { Timeline } from './timeline.tsx';
@@ -12,24 +15,25 @@ import { WaysBar, WaysLegend } from './ways-bar.tsx';
 
 export function ClusterView() {
   const known = cluster.value;
-  if (known === null) return <p class="soft">asking the cluster</p>;
-  const { members, master } = known;
+  if (known === null) return <p class="soft">Loading…</p>;
+  const { members } = known;
   return (
     <>
       <h1 class="hidden">Cluster</h1>
       <Figures />
+      <QueueNotice />
       <div class="with-rail">
         <div>
           <section aria-labelledby="ways-title">
             <div class="title-row">
-              <h2 id="ways-title">Cache, now</h2>
+              <h2 id="ways-title">Cache ways</h2>
               <WaysLegend domains={members.flatMap(({ alive, llc }) => (alive ? llc : []))} />
             </div>
             {members.map((member) => (
-              <Member key={member.id} member={member} isMaster={member.id === master} />
+              <Member key={member.id} member={member} />
             ))}
           </section>
-          <Timeline runs={runs.value} title="Cache, lately" />
+          <Timeline runs={runs.value} title="Run timeline" />
         </div>
         <EventList />
       </div>
@@ -41,14 +45,16 @@ function Figures() {
   const { members = [], queued = 0, running = 0 } = cluster.value ?? {};
   const up = members.filter(({ alive }) => alive);
   const ways = lendable(up.flatMap(({ llc }) => llc));
+  const cpus = cpuUsage(members);
   const figures = [
     [up.length, `of ${plural(members.length, 'node')} up`],
-    [ways.lent, `of ${plural(ways.inAll, 'way')} lent`],
-    [running, running === 1 ? 'run goes on' : 'runs go on'],
-    [queued, queued === 1 ? 'waits' : 'wait'],
+    ...(cpus === null ? [] : [[cpus.reserved, `of ${plural(cpus.total, 'CPU')} reserved`] as const]),
+    [ways.lent, `of ${plural(ways.inAll, 'cache way')} allocated`],
+    [running, 'running'],
+    [queued, 'queued'],
   ] as const;
   return (
-    <ul class="figures" aria-label="In numbers">
+    <ul class="figures" aria-label="Summary">
       {figures.map(([count, what]) => (
         <li key={what}>
           <strong>{count}</strong> {what}
@@ -58,15 +64,24 @@ function Figures() {
   );
 }
 
-/** What an operator does with a node before he stops it, and after. */
-function Care({ member, isMaster }: { readonly member: Worker; readonly isMaster: boolean }) {
+export function NodeTags({ member: { role, drained, alive } }: { readonly member: Worker }) {
+  return (
+    <>
+      {role === 'master' && <span class="tag leads">master</span>}
+      {drained && <span class="tag">drained</span>}
+      {!alive && <span class="tag bad">down</span>}
+    </>
+  );
+}
+
+export function NodeActions({ member }: { readonly member: Worker }) {
   const { id, name, alive, drained, role } = member;
   return (
     <p class="buttons">
-      {alive && !isMaster && !drained && role === 'voter' && (
+      {alive && !drained && role === 'voter' && (
         <AskButton
-          label="Hand over"
-          title={`Hand over to ${name}`}
+          label="Make master"
+          title={`Make master: ${name}`}
           ask={() => fsched.POST('/cluster/master/transfer', { body: { to: id } })}
         />
       )}
@@ -85,31 +100,29 @@ function Care({ member, isMaster }: { readonly member: Worker; readonly isMaster
 }
 
 /** Its troubles are told above, with those of all. */
-function Member({ member, isMaster }: { readonly member: Worker; readonly isMaster: boolean }) {
-  const { name, role, alive, drained, cpus, load, enforcement, llc, lag } = member;
+function Member({ member }: { readonly member: Worker }) {
+  const { name, role, alive, cpus, load, enforcement, llc, lag } = member;
   const facts = [
-    isMaster ? null : role,
+    role === 'master' ? null : role,
     cpus === null ? null : plural(cpus, 'CPU'),
     load === null ? null : `load ${load.toFixed(1)}`,
-    enforcement === 'enforced' ? null : enforcement,
-    lag === null || lag < 100 ? null : `${lag} entries behind`,
+    enforcement === 'enforced' ? null : enforcement && `ways ${enforcement}`,
+    lag === null || lag < 100 ? null : `${lag} log entries behind`,
   ].filter((fact) => fact !== null);
   return (
     <article class={`member ${alive ? '' : 'down'}`} aria-label={name}>
       <div class="member-name">
         <h3>
-          {name}
-          {isMaster && <span class="tag leads">master</span>}
-          {drained && <span class="tag">drained</span>}
-          {!alive && <span class="tag bad">down</span>}
+          <a href={addressOf('nodes', member.id)}>{name}</a>
+          <NodeTags member={member} />
         </h3>
         <p class="soft">{alive ? facts.join(' · ') : role}</p>
-        {mayOperate.value && <Care member={member} isMaster={isMaster} />}
+        {mayOperate.value && <NodeActions member={member} />}
       </div>
       <div>
         {alive && llc.map((domain) => <WaysBar key={domain.id} domain={domain} many={llc.length > 1} />)}
-        {alive && llc.length === 0 && <p class="soft">nothing is known of its cache yet</p>}
-        {!alive && <p class="soft">it does not answer, so nothing is lent there</p>}
+        {alive && llc.length === 0 && <p class="soft">The node has not reported its cache yet.</p>}
+        {!alive && <p class="soft">The node is down and receives no runs.</p>}
       </div>
       <p class="member-free">
         {alive && llc[0] !== undefined && (

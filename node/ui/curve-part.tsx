@@ -1,11 +1,14 @@
 /** How much slower a function is with less cache: believed, measured, and what was chosen by it. */
+
 import { useEffect, useRef } from 'preact/hooks';
 import type { Explanation, TaskDetail } from '../../client/index.ts';
+import { describeMode } from '../present/mode-text.ts';
 import { fsched } from './api.ts';
 import { drawCurve } from './curve.ts';
 import { runs } from './state.ts';
 import { dark } from './theme.tsx';
 import { useTold } from './use-told.ts';
+import { Section } from './widgets.tsx';
 
 export interface CurvePartProps {
   readonly task: TaskDetail;
@@ -29,13 +32,17 @@ export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
   ]);
   const shown = size === null || sizes.includes(size) ? sizes : [...sizes, size];
   if (size === null)
-    return <p class="soft">Measure it at an input size, and here is how much cache it needs.</p>;
+    return (
+      <Section title="Slowdown by cache size">
+        <Mode mode="INOP" />
+      </Section>
+    );
   return (
-    <section aria-labelledby="curve-title">
+    <section class="section" aria-labelledby="curve-title">
       <div class="title-row">
-        <h3 id="curve-title">Slowdown by cache</h3>
+        <h2 id="curve-title">Slowdown by cache size</h2>
         <fieldset class="choice">
-          <legend class="hidden">Input size</legend>
+          <legend class="soft">Input size</legend>
           {shown.map((each) => (
             <label key={each}>
               <input type="radio" name="size" checked={each === size} onChange={() => onSize(each)} />
@@ -50,6 +57,16 @@ export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
   );
 }
 
+function Mode({ mode }: { readonly mode: string }) {
+  return (
+    <p>
+      Mode: {describeMode(mode)}.
+      {mode === 'INOP' &&
+        ' The function works, with a default share of the cache. Benchmark it to find out how much it needs.'}
+    </p>
+  );
+}
+
 function Explained({ explained }: { readonly explained: Explanation }) {
   const { why, slowdown, cache } = explained;
   const place = useRef<HTMLDivElement>(null);
@@ -61,7 +78,8 @@ function Explained({ explained }: { readonly explained: Explanation }) {
   }, [JSON.stringify(explained), isDark]);
   return (
     <>
-      <p>{why}</p>
+      <Mode mode={explained.mode} />
+      <p class="soft">{why}</p>
       {slowdown.length > 0 && (
         <>
           <div
@@ -71,8 +89,9 @@ function Explained({ explained }: { readonly explained: Explanation }) {
             aria-label={`Slowdown with 1 to ${cache.ways} ways: ${why}`}
           />
           <details>
-            <summary>The same in numbers</summary>
-            <div class="scroll">
+            <summary>Show as a table</summary>
+            {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
+            <div class="scroll" tabIndex={0}>
               <table>
                 <thead>
                   <tr>

@@ -59,8 +59,13 @@ export function drawCurve(place: HTMLElement, explained: Explanation): () => voi
           (drawn) => {
             const pen = penOf(drawn);
             if (allowed <= top)
-              pen.across(allowed, colour('--soft'), `${Math.round((allowed - 1) * 100)} % allowed`, font);
-            if (slowdown.length > 0) pen.down(ways, colour('--ink'), `${ways} chosen`, font);
+              pen.across(
+                allowed,
+                colour('--soft'),
+                `${Math.round((allowed - 1) * 100)}% slowdown limit`,
+                font,
+              );
+            if (slowdown.length > 0) pen.down(ways, colour('--ink'), `allocation: ${ways}`, font);
             for (const dot of dots) pen.dot(dot.ways, Math.max(1, dot.slowdown), colour('--warn'));
           },
         ],

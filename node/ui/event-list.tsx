@@ -1,11 +1,14 @@
 /** What happens, as it happens. */
+
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../client/index.ts';
 import { formatSeconds, plural } from '../lib/format.ts';
 import { MEMBER_WORDS } from '../present/event-text.ts';
+import { taskLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
 import { events } from './state.ts';
+import { formatClock } from './widgets.tsx';
 
 /** What is placed at once needs no line of its own beside that of its end. */
 const TOLD = 32;
@@ -17,13 +20,11 @@ export function EventList() {
   return (
     <section class="rail" aria-labelledby="events-title">
       <h2 id="events-title">Events</h2>
-      {shown.length === 0 && <p class="soft">nothing has happened yet</p>}
+      {shown.length === 0 && <p class="soft">No events yet.</p>}
       <ol class="events">
         {shown.map((event) => (
           <li key={`${event.id}${'run_id' in event ? event.run_id : ''}`}>
-            <time dateTime={event.at ?? ''}>
-              {event.at === null ? '' : new Date(event.at).toLocaleTimeString([], { hour12: false })}
-            </time>
+            <time dateTime={event.at ?? ''}>{event.at === null ? '' : formatClock(event.at)}</time>
             <p>{describe(event)}</p>
           </li>
         ))}
@@ -39,31 +40,33 @@ const nodeOf = (event: { readonly node: string | null; readonly node_name: strin
   event.node_name ?? `…${event.node?.slice(-6)}`;
 
 const functionLink = ({ task_id, function_name }: { task_id: string; function_name: string }) => (
-  <a href={addressOf('functions', task_id)}>{function_name}</a>
+  <a href={addressOf('functions', task_id)}>{taskLabel(task_id, function_name)}</a>
 );
 
 function describe(event: Event): ComponentChildren {
-  const run = 'run_id' in event && <a href={addressOf('runs', event.run_id)}>{event.function_name}</a>;
+  const run = 'run_id' in event && (
+    <a href={addressOf('runs', event.run_id)}>{taskLabel(event.task_id, event.function_name)}</a>
+  );
   switch (event.type) {
     case 'run-placed':
       return (
         <>
           {run}{' '}
           <span class="soft">
-            to {nodeOf(event)}, {unbroken(plural(event.ways, 'way'))}
+            assigned to {nodeOf(event)}, {unbroken(plural(event.ways, 'way'))}
           </span>
         </>
       );
     case 'run-requeued':
       return (
         <>
-          {run} waits again: {event.reason}
+          {run} was requeued: {event.reason}
         </>
       );
     case 'run-raced':
       return (
         <>
-          {run} takes too long and gets a second attempt <span class="soft">on {nodeOf(event)}</span>
+          {run} is slow and got a speculative attempt <span class="soft">on {nodeOf(event)}</span>
         </>
       );
     case 'run-ended':
@@ -75,11 +78,11 @@ function describe(event: Event): ComponentChildren {
         </span>
       );
     case 'task-uploaded':
-      return <>{functionLink(event)} was uploaded</>;
+      return <>{functionLink(event)} was deployed</>;
     case 'task-benchmarked':
       return (
         <>
-          {functionLink(event)} was measured at {event.input_size.toLocaleString('en')}
+          {functionLink(event)} was benchmarked at size {event.input_size.toLocaleString('en')}
         </>
       );
     case 'task-deleted':
@@ -96,9 +99,9 @@ function describe(event: Event): ComponentChildren {
         </strong>
       );
     case 'model-changed':
-      return `version ${event.version} of the model is the current one`;
+      return `Predictor model version ${event.version} is active`;
     case 'events-missed':
-      return 'this node no longer has all events since then';
+      return 'Some earlier events are no longer available';
     case 'events-ended':
       return event.reason;
     default:

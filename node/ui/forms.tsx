@@ -1,4 +1,5 @@
 /** What can be done from here: upload, run, measure. What comes of it is said in the API's own words. */
+
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type {
@@ -10,6 +11,7 @@ import type {
   Upload,
 } from '../../client/index.ts';
 import { fsched, told, wordsOf } from './api.ts';
+import { headersFor, versionedName } from './function-names.ts';
 import { go } from './route.ts';
 
 interface ActionProps {
@@ -18,12 +20,14 @@ interface ActionProps {
   /** While it goes on; null: it takes no time. */
   readonly waiting: string | null;
   /** Returns what to say. Aborted by who changes his mind. */
-  readonly act: (form: FormData, signal: AbortSignal) => Promise<string>;
+  readonly act: (form: FormData, signal: AbortSignal) => Promise<ComponentChildren>;
   readonly children: ComponentChildren;
 }
 
-function Action({ title, button, waiting, act, children }: ActionProps) {
-  const [said, setSaid] = useState<{ readonly isRefusal: boolean; readonly text: string } | null>(null);
+export function Action({ title, button, waiting, act, children }: ActionProps) {
+  const [said, setSaid] = useState<{ readonly isRefusal: boolean; readonly text: ComponentChildren } | null>(
+    null,
+  );
   const [isBusy, setBusy] = useState(false);
   const going = useRef<AbortController | null>(null);
   // A measurement ends with its client.
@@ -33,17 +37,20 @@ function Action({ title, button, waiting, act, children }: ActionProps) {
     going.current = new AbortController();
     const { signal } = going.current;
     setBusy(true);
-    setSaid(waiting === null ? null : { isRefusal: false, text: waiting });
+    setSaid(null);
     try {
       setSaid({ isRefusal: false, text: await act(new FormData(event.target as HTMLFormElement), signal) });
     } catch (error) {
-      setSaid({ isRefusal: !signal.aborted, text: signal.aborted ? 'cancelled' : wordsOf(error) });
+      setSaid({
+        isRefusal: !signal.aborted,
+        text: signal.aborted ? 'Stopped waiting. Work that has started may still finish.' : wordsOf(error),
+      });
     }
     setBusy(false);
   };
   return (
     <form class="action" onSubmit={submit} aria-label={title}>
-      <h3>{title}</h3>
+      <h2>{title}</h2>
       {children}
       <div class="buttons">
         <button type="submit" class="main" disabled={isBusy}>
@@ -51,12 +58,12 @@ function Action({ title, button, waiting, act, children }: ActionProps) {
         </button>
         {isBusy && waiting !== null && (
           <button type="button" onClick={() => going.current?.abort()}>
-            Cancel
+            Stop waiting
           </button>
         )}
       </div>
       <p class={said?.isRefusal ? 'refusal' : 'soft'} role="status">
-        {said?.text}
+        {isBusy ? waiting : said?.text}
       </p>
     </form>
   );
@@ -77,15 +84,22 @@ function SizeField({ size }: { readonly size: number | null }) {
   );
 }
 
-/** The function may belong to any tenant that the caller can see, and its name resolves only there. */
-const headersFor = ({ tenant }: TaskDetail): Readonly<Record<string, string>> => ({
-  'fsched-tenant': tenant,
-});
+/** The text of the form's event field; null if it is empty. @throws Error if it is not JSON */
+export function readEvent(form: FormData): string | null {
+  const text = String(form.get('event') ?? '').trim();
+  if (text === '') return null;
+  try {
+    JSON.parse(text);
+  } catch (cause) {
+    throw new Error(`The event is not valid JSON: ${wordsOf(cause)}`, { cause });
+  }
+  return text;
+}
 
 export function RunForm({ task, size }: TaskFormProps) {
   const run = async (form: FormData): Promise<string> => {
     const body: Submission = {
-      function_name: `${task.name}@${task.version}`,
+      function_name: versionedName(task),
       parameters: { input_size: Number(form.get('size')) },
       max_slowdown: 1 + Number(form.get('slower')) / 100,
     };
@@ -94,10 +108,10 @@ export function RunForm({ task, size }: TaskFormProps) {
     return '';
   };
   return (
-    <Action title="Run it" button="Run" waiting={null} act={run}>
+    <Action title="Run" button="Run" waiting={null} act={run}>
       <SizeField size={size} />
       <label>
-        Slower by at most, %
+        Maximum slowdown (%)
         <input name="slower" type="number" min="0" max="9900" step="any" required defaultValue="5" />
       </label>
     </Action>
@@ -105,30 +119,44 @@ export function RunForm({ task, size }: TaskFormProps) {
 }
 
 export function BenchmarkForm({ task, size }: TaskFormProps) {
+  const isHandler = task.deployment?.handler != null;
   const measure = async (form: FormData, signal: AbortSignal): Promise<string> => {
-    const body: BenchmarkRequest = {
-      task_id: task.task_id,
-      command: String(form.get('command') ?? task.command),
-      input_size: Number(form.get('size')),
-    };
+    const body: BenchmarkRequest = isHandler
+      ? { task_id: task.task_id }
+      : {
+          task_id: task.task_id,
+          command: String(form.get('command') ?? task.command),
+          input_size: Number(form.get('size')),
+        };
+    const json = JSON.stringify(body);
+    // The event is inserted as text, so that large integers keep their digits.
+    const text = isHandler ? `{"parameters":${readEvent(form) ?? '{}'},${json.slice(1)}` : json;
     const headers: Record<string, string> = { ...headersFor(task), prefer: 'respond-async, wait=20' };
     for (;;) {
-      const answer = (await told(fsched.POST('/controller/task/benchmark', { body, headers, signal }))) as
-        | Benchmark
-        | BenchmarkProgress;
+      const answer = (await told(
+        fsched.POST('/controller/task/benchmark', { body, bodySerializer: () => text, headers, signal }),
+      )) as Benchmark | BenchmarkProgress;
       if ('exec_time' in answer) return `${answer.message}; ${answer.exec_time.time} with the whole cache`;
       headers['idempotency-key'] = answer.idempotency_key;
     }
   };
   return (
     <Action
-      title="Measure it"
-      button="Measure"
-      waiting="measuring, which takes up to 100 times as long as it runs; it ends when you leave this view"
+      title="Benchmark"
+      button="Benchmark"
+      waiting="Benchmarking. This can take 100 times as long as a run, and stops if you leave this page."
       act={measure}
     >
-      <SizeField size={size} />
-      {task.command === null && (
+      <p class="soft wide">A benchmark executes the function several times, including its side effects.</p>
+      {isHandler ? (
+        <label class="wide">
+          Typical event (JSON)
+          <textarea name="event" rows={2} placeholder="{}" spellcheck={false} />
+        </label>
+      ) : (
+        <SizeField size={size} />
+      )}
+      {!isHandler && task.command === null && (
         <label>
           Command
           <input name="command" required placeholder="python3" />
@@ -146,21 +174,21 @@ export function UploadForm() {
     const body: Upload = { file, name: textOf('name'), command: textOf('command') };
     const { task_id } = await told(fsched.POST('/controller/task/new', { body }));
     go('functions', task_id);
-    return 'uploaded';
+    return 'Uploaded.';
   };
   return (
-    <Action title="Upload a function" button="Upload" waiting={null} act={upload}>
-      <label>
+    <Action title="Upload a script" button="Upload" waiting={null} act={upload}>
+      <label class="wide">
         File
         <input name="file" type="file" required />
       </label>
       <label>
         Name
-        <input name="name" placeholder="that of the file" autoComplete="off" />
+        <input name="name" placeholder="Default: the file name" autoComplete="off" />
       </label>
       <label>
         Command
-        <input name="command" placeholder="by its ending" autoComplete="off" />
+        <input name="command" placeholder="Default: by file extension" autoComplete="off" />
       </label>
     </Action>
   );

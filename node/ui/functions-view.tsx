@@ -1,87 +1,57 @@
-/** Functions: what is known of the cache that each needs, and what can be done with it. */
-import { useEffect, useState } from 'preact/hooks';
-import type { Task } from '../../client/index.ts';
-import { formatBytes, plural } from '../lib/format.ts';
-import { fsched } from './api.ts';
-import { CurvePart } from './curve-part.tsx';
-import { BenchmarkForm, RunForm, UploadForm } from './forms.tsx';
-import { addressOf } from './route.ts';
-import { RunTable } from './runs-view.tsx';
-import { maySubmit, runs, tasks } from './state.ts';
-import { useTold } from './use-told.ts';
+/** The list of functions, beside the selected function or the deploy form. */
+import { DeployForm } from './deploy-form.tsx';
+import { UploadForm } from './forms.tsx';
+import { findTask, functionKey, newestVersions, ownTenant } from './function-names.ts';
+import { FunctionView } from './function-view.tsx';
+import { addressOf, go } from './route.ts';
+import { maySubmit } from './state.ts';
 
-export function FunctionsView({ id }: { readonly id: string | null }) {
-  const shown = id ?? tasks.value[0]?.task_id ?? null;
+export function FunctionsView({
+  id,
+  isDeploying,
+}: {
+  readonly id: string | null;
+  readonly isDeploying: boolean;
+}) {
+  const selected = isDeploying ? undefined : id === null ? newestVersions.value[0] : findTask(id);
+  const shownId = selected?.task_id ?? id;
   return (
     <div class="with-list">
       <div class="list">
-        <h1>Functions</h1>
+        <div class="title-row">
+          <h1>Functions</h1>
+          {maySubmit.value && (
+            <button type="button" onClick={() => go('deploy')}>
+              Deploy…
+            </button>
+          )}
+        </div>
         <ul data-list>
-          {tasks.value.map((task) => (
-            <li key={task.task_id}>
+          {newestVersions.value.map((task) => (
+            <li key={functionKey(task)}>
               <a
                 data-row
-                href={addressOf('functions', task.task_id)}
-                aria-current={task.task_id === shown ? 'true' : undefined}
+                href={addressOf('functions', task.tenant === ownTenant.value ? task.name : task.task_id)}
+                aria-current={selected && functionKey(selected) === functionKey(task) ? 'true' : undefined}
               >
-                {nameOf(task)}
+                {task.name}
                 <span class="soft">{task.tenant === 'default' ? '' : task.tenant}</span>
               </a>
             </li>
           ))}
         </ul>
-        {tasks.value.length === 0 && <p class="soft">There is none yet.</p>}
-        {maySubmit.value && <UploadForm />}
+        {newestVersions.value.length === 0 && <p class="soft">No functions are deployed.</p>}
       </div>
-      {shown !== null && <FunctionPart key={shown} id={shown} />}
-    </div>
-  );
-}
-
-const nameOf = ({ name, version }: Task): string => (version > 1 ? `${name}@${version}` : name);
-
-function FunctionPart({ id }: { readonly id: string }) {
-  const { value: task, trouble } = useTold(
-    (signal) => fsched.GET('/tasks/{task_id}', { params: { path: { task_id: id } }, signal }),
-    [id, tasks.value],
-  );
-  const [size, setSize] = useState<number | null>(null);
-  const sizes = [...new Set((task?.profiles ?? []).map((profile) => profile.input_size))].toSorted(
-    (a, b) => a - b,
-  );
-  const ofIt = runs.value.filter(({ task_id }) => task_id === id);
-  // Where nothing was measured, what runs came with says which sizes matter.
-  const usual = sizes.at(-1) ?? ofIt[0]?.input_size ?? null;
-  useEffect(() => {
-    if (task !== null && size === null && usual !== null) setSize(usual);
-  }, [task === null, usual]);
-  if (task === null) return <p class={trouble === null ? 'soft' : 'refusal'}>{trouble ?? 'asking'}</p>;
-  return (
-    <div>
-      <h2 class="big">{nameOf(task)}</h2>
-      <p class="soft">
-        {task.file_name}, {formatBytes(task.size)}
-        {task.command !== null && (
-          <>
-            , started by <code>{task.command}</code>
-          </>
-        )}
-        {sizes.length > 0 && `, measured at ${plural(sizes.length, 'input size')}`}
-      </p>
-      {task.drift !== null && <p class="mend">{task.drift.message}</p>}
-      <CurvePart task={task} sizes={sizes} size={size} onSize={setSize} />
-      {maySubmit.value && (
-        <div class="forms">
-          <RunForm task={task} size={size} />
-          <BenchmarkForm task={task} size={size} />
+      {isDeploying && maySubmit.value && (
+        <div>
+          <DeployForm />
+          <details>
+            <summary>Upload a script without a build, as in the original API</summary>
+            <UploadForm />
+          </details>
         </div>
       )}
-      {ofIt.length > 0 && (
-        <section>
-          <h3>Its latest runs</h3>
-          <RunTable runs={ofIt.slice(0, 12)} />
-        </section>
-      )}
+      {shownId !== null && <FunctionView key={shownId} id={shownId} />}
     </div>
   );
 }

@@ -35,15 +35,15 @@ export function useKeys(views: readonly KeyView[]) {
   }, [views]);
   const lines = [
     ...views.map(({ key, title }) => [key, title] as const),
-    ['j k', 'next and previous in a list'],
-    ['/', 'to the first field'],
-    ['Esc', 'back'],
-    ['h', 'hold everything still, and go on'],
-    ['d', 'dark or light'],
+    ['j k', 'Next or previous list item'],
+    ['/', 'Focus the first field'],
+    ['Esc', 'Back'],
+    ['h', 'Pause or resume updates'],
+    ['d', 'Switch theme'],
   ] as const;
   return (
     <dialog ref={dialog} class="keys" aria-labelledby="keys-title">
-      <h2 id="keys-title">Keys</h2>
+      <h2 id="keys-title">Keyboard shortcuts</h2>
       <dl>
         {lines.map(([key, does]) => (
           <div key={key}>

@@ -21,7 +21,7 @@ export function Login() {
       await enter(knownToken());
     } catch (error) {
       if (error instanceof ApiFailure && MENDS.includes(error.code)) {
-        setTrouble(`${error.message}; it is asked until it answers`);
+        setTrouble(`${error.message}. Retrying…`);
         setTimeout(() => void tryAgain(), RETRY_MS);
         return;
       }
@@ -41,13 +41,13 @@ export function Login() {
     <main class="login">
       <h1>fsched</h1>
       {caller.value === undefined ? (
-        <p role="status">{trouble ?? 'connecting'}</p>
+        <p role="status">{trouble ?? 'Connecting…'}</p>
       ) : (
         <form onSubmit={submit}>
           <label for="token">API token</label>
           <input id="token" name="token" type="password" required autoComplete="off" spellcheck={false} />
           <button type="submit" class="main">
-            Enter
+            Sign in
           </button>
           {trouble !== null && (
             <p class="refusal" role="alert">
@@ -55,8 +55,9 @@ export function Login() {
             </p>
           )}
           <p class="soft">
-            <code>fsched token create --scope read</code> makes one; with <code>submit</code> you can also run
-            functions. It is kept in this tab until you leave or close it.
+            Create a token with <code>fsched token create --scope read</code>. Use the <code>submit</code>{' '}
+            scope to deploy and invoke functions too. The token is stored until you sign out or close this
+            tab.
           </p>
         </form>
       )}

@@ -7,8 +7,9 @@ import './styles/base.css';
 import './styles/page.css';
 import './styles/pictures.css';
 import './styles/views.css';
+import './styles/functions.css';
 
 const root = document.getElementById('app');
-if (root === null) throw new Error('the page has no place for the dashboard');
+if (root === null) throw new Error('the page has no #app element');
 startLive();
 render(<Page />, root);

@@ -4,9 +4,9 @@ import type { Run } from '../../client/index.ts';
 export type State = Run['state'];
 
 export const STATE_WORDS: Readonly<Record<State, string>> = {
-  queued: 'waits',
-  assigned: 'starts',
-  running: 'runs',
+  queued: 'queued',
+  assigned: 'assigned',
+  running: 'running',
   succeeded: 'succeeded',
   failed: 'failed',
   timed_out: 'timed out',

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { printableLines } from '../../protocols/schema/text.ts';
 import { FRAMES_TYPE, OutputReader } from '../rest/output-frames.ts';
 import { ApiFailure, fsched, wordsOf } from './api.ts';
+import { blobOf, Download } from './download.tsx';
 
 /** The end tells the most, and browsers get slow with more. */
 const MOST_LETTERS = 200_000;
@@ -40,11 +41,20 @@ export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
     return () => gone.abort();
   }, [id, stream]);
   if (text === '' && (isOver || stream === 'stderr') && trouble === null && !isTruncated)
-    return stream === 'stderr' || !isRead ? null : <p class="soft">It wrote nothing to standard output.</p>;
+    return stream === 'stderr' || !isRead ? null : <p class="soft note">Standard output is empty.</p>;
+  const params = { path: { run_id: id }, query: { stream } };
   const title = stream === 'stdout' ? 'Standard output' : 'Standard error';
   return (
     <section class="output" aria-labelledby={`${stream}-title`}>
-      <h2 id={`${stream}-title`}>{title}</h2>
+      <div class="title-row">
+        <h2 id={`${stream}-title`}>{title}</h2>
+        <div class="buttons">
+          <Download
+            name={`${stream}.txt`}
+            load={() => blobOf(fsched.GET('/runs/{run_id}/output', { params, parseAs: 'stream' }))}
+          />
+        </div>
+      </div>
       {trouble !== null && <p class="refusal">{trouble}</p>}
       {isTruncated && (
         <p class="mend">
@@ -53,13 +63,13 @@ export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
       )}
       {text.length > MOST_LETTERS && (
         <p class="mend">
-          Only the last {MOST_LETTERS.toLocaleString('en')} stored characters are shown;{' '}
-          <code>fsched logs</code> prints all.
+          Only the last {MOST_LETTERS.toLocaleString('en')} stored characters are shown. Download the output
+          to see the rest.
         </p>
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard */}
       <pre tabIndex={0}>
-        {text === '' && !isOver ? 'nothing yet' : printableLines(text.slice(-MOST_LETTERS))}
+        {text === '' && !isOver ? 'No output yet.' : printableLines(text.slice(-MOST_LETTERS))}
       </pre>
     </section>
   );

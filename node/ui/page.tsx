@@ -1,12 +1,16 @@
 /** What is around every view: who leads, how fresh all is, where to go, and what a person should look at. */
+
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { knownToken } from './api.ts';
+import { ArrayView } from './array-view.tsx';
+import { ArraysView } from './arrays-view.tsx';
 import { ClusterView } from './cluster-view.tsx';
 import { FunctionsView } from './functions-view.tsx';
 import { useKeys } from './keys.tsx';
 import { leave } from './live.ts';
 import { Login } from './login.tsx';
+import { NodesView, NodeView } from './nodes-view.tsx';
 import { addressOf, route } from './route.ts';
 import { RunView } from './run-view.tsx';
 import { RunsView } from './runs-view.tsx';
@@ -19,19 +23,25 @@ const VIEWS = [
   { part: '', title: 'Cluster', key: '1' },
   { part: 'runs', title: 'Runs', key: '2' },
   { part: 'functions', title: 'Functions', key: '3' },
-  { part: 'tenants', title: 'Tenants', key: '4' },
+  { part: 'arrays', title: 'Arrays', key: '4' },
+  { part: 'nodes', title: 'Nodes', key: '5' },
+  { part: 'tenants', title: 'Tenants', key: '6' },
 ] as const;
 
 function currentView(): ComponentChildren {
   const [view = '', id] = route.value;
   if (view === 'runs') return id === undefined ? <RunsView /> : <RunView key={id} id={id} />;
-  if (view === 'functions') return <FunctionsView id={id ?? null} />;
+  if (view === 'functions' || view === 'deploy')
+    return <FunctionsView id={id ?? null} isDeploying={view === 'deploy'} />;
+  if (view === 'arrays') return id === undefined ? <ArraysView /> : <ArrayView key={id} id={id} />;
+  if (view === 'nodes') return id === undefined ? <NodesView /> : <NodeView wanted={id} />;
   if (view === 'tenants') return <TenantsView />;
   return <ClusterView />;
 }
 
 export function Page() {
-  const [view = ''] = route.value;
+  const [first = ''] = route.value;
+  const view = first === 'deploy' ? 'functions' : first;
   const title = VIEWS.find(({ part }) => part === view)?.title ?? 'Cluster';
   useEffect(() => {
     document.title = `${title} · fsched`;
@@ -41,7 +51,7 @@ export function Page() {
   return (
     <>
       <button type="button" class="skip" onClick={skip}>
-        Skip to the content
+        Skip to content
       </button>
       <header class="top">
         <a class="brand" href={addressOf()}>
@@ -62,7 +72,7 @@ export function Page() {
         <Freshness />
         <div class="tools">
           <button type="button" class="plain" aria-pressed={isHeld.value} onClick={toggleHold}>
-            {isHeld.value ? 'Go on' : 'Hold'}
+            {isHeld.value ? 'Resume' : 'Pause'}
           </button>
           <ThemeButton />
           <Who />
@@ -87,15 +97,15 @@ function Freshness() {
   const { master, term } = cluster.value ?? {};
   const said =
     state === 'lost'
-      ? 'not connected'
+      ? 'Disconnected'
       : state === 'old' || !master
-        ? 'no master'
-        : `${nodeName(master)} leads, term ${term}`;
+        ? 'No master'
+        : `${nodeName(master)} is master, term ${term}`;
   const word = isHeld.value ? 'held' : state;
   return (
     <p class={`fresh ${word}`} role="status">
       <span class="dot" aria-hidden="true" />
-      {isHeld.value ? 'held: nothing moves' : state === 'connecting' ? 'connecting' : said}
+      {isHeld.value ? 'Updates paused' : state === 'connecting' ? 'Connecting…' : said}
     </p>
   );
 }
@@ -104,12 +114,12 @@ function Who() {
   const { who, scope } = caller.value ?? { who: '', scope: '' };
   return (
     <span class="who">
-      <span title={`may do: ${scope}`}>
+      <span title={`Token scope: ${scope}`}>
         {who} <span class="soft">{scope}</span>
       </span>
       {knownToken() !== null && (
         <button type="button" class="plain" onClick={() => leave()}>
-          Leave
+          Sign out
         </button>
       )}
     </span>

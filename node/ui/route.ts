@@ -18,6 +18,7 @@ const readRoute = (): readonly string[] =>
 export const route = signal(readRoute());
 addEventListener('hashchange', () => {
   route.value = readRoute();
+  scrollTo(0, 0);
 });
 
 export const addressOf = (...parts: readonly string[]): string =>

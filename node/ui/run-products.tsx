@@ -1,32 +1,41 @@
 /** A run's return value, exception and output files. */
-import { useState } from 'preact/hooks';
-import type { OutputFile, Result } from '../../client/index.ts';
-import { printable, printableLines } from '../../protocols/schema/text.ts';
+import type { Result } from '../../client/index.ts';
+import { printable } from '../../protocols/schema/text.ts';
 import { formatBytes } from '../lib/format.ts';
-import { fsched, wordsOf } from './api.ts';
+import { fsched } from './api.ts';
+import { blobOf, Download } from './download.tsx';
 import { useTold } from './use-told.ts';
-
-const MAX_CHARACTERS = 100_000;
-/** The browser needs the object URL until it has started the download. */
-const REVOKE_AFTER_MS = 60_000;
+import { ErrorText, Section, TextBlock } from './widgets.tsx';
 
 export function RunProducts({ id, result }: { readonly id: string; readonly result: Result }) {
   const { exception, files = [] } = result;
+  const load = (name: string): Promise<Blob> =>
+    blobOf(
+      fsched.GET('/runs/{run_id}/files/{name}', {
+        params: { path: { run_id: id, name } },
+        parseAs: 'stream',
+      }),
+    );
   return (
     <>
       {result.value !== undefined && <ReturnValue key={id} id={id} />}
       {exception !== undefined && (
-        <TextBlock title="Exception" text={exception.stack || `${exception.type}: ${exception.message}`} />
+        <Section title="Exception">
+          <TextBlock text={exception.stack || `${exception.type}: ${exception.message}`} />
+        </Section>
       )}
       {files.length > 0 && (
-        <section class="files" aria-labelledby="files-title">
-          <h2 id="files-title">Output files</h2>
-          <ul>
-            {files.map((file) => (
-              <FileItem key={file.name} id={id} file={file} />
+        <Section title="Output files">
+          <ul class="files">
+            {files.map(({ name, size }) => (
+              <li key={name}>
+                <Download name={name} load={() => load(name)} />
+                <code>{printable(name)}</code>
+                <span class="soft">{formatBytes(size)}</span>
+              </li>
             ))}
           </ul>
-        </section>
+        </Section>
       )}
     </>
   );
@@ -39,59 +48,10 @@ function ReturnValue({ id }: { readonly id: string }) {
     (signal) => fsched.GET('/runs/{run_id}/value', { params, signal, parseAs: 'text' }),
     [id],
   );
-  if (text === null) return trouble === null ? null : <p class="refusal">{trouble}</p>;
-  return <TextBlock title="Return value" text={text} />;
-}
-
-function TextBlock({ title, text }: { readonly title: string; readonly text: string }) {
+  if (text === null) return <ErrorText error={trouble} />;
   return (
-    <section class="output wraps" aria-label={title}>
-      <h2>{title}</h2>
-      {text.length > MAX_CHARACTERS && (
-        <p class="mend">
-          Only the first {MAX_CHARACTERS.toLocaleString('en')} characters are shown; <code>fsched watch</code>{' '}
-          prints all.
-        </p>
-      )}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
-      <pre tabIndex={0}>{printableLines(text.slice(0, MAX_CHARACTERS))}</pre>
-    </section>
+    <Section title="Return value" tools={<Download name="result.json" load={() => text} />}>
+      <TextBlock text={text} />
+    </Section>
   );
-}
-
-function FileItem({ id, file: { name, size } }: { readonly id: string; readonly file: OutputFile }) {
-  const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState<string | null>(null);
-  const start = (): void => {
-    setBusy(true);
-    setError(null);
-    download(id, name)
-      .catch((cause) => setError(wordsOf(cause)))
-      .finally(() => setBusy(false));
-  };
-  return (
-    <li>
-      <button type="button" aria-label={`Download ${printable(name)}`} disabled={isBusy} onClick={start}>
-        Download
-      </button>
-      <code>{printable(name)}</code>
-      <span class="soft">{formatBytes(size)}</span>
-      {error !== null && (
-        <span class="refusal" role="alert">
-          {error}
-        </span>
-      )}
-    </li>
-  );
-}
-
-/** A plain link would not send the token. */
-async function download(id: string, name: string): Promise<void> {
-  const params = { path: { run_id: id, name } };
-  const { response } = await fsched.GET('/runs/{run_id}/files/{name}', { params, parseAs: 'stream' });
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([await response.blob()], { type: 'application/octet-stream' }));
-  link.download = name.slice(name.lastIndexOf('/') + 1);
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_AFTER_MS);
 }

@@ -2,17 +2,21 @@
 
 import type { RunDetail } from '../../client/index.ts';
 import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { describeMode } from '../present/mode-text.ts';
 import { phasesOf } from '../present/run-phases.ts';
 import { describeReceipt } from '../present/slowdown-text.ts';
 import { describeRace } from '../present/speculation-text.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
+import { blobOf, Download } from './download.tsx';
+import { runLabel } from './function-names.ts';
 import { StateWord } from './marks.tsx';
 import { Output } from './output.tsx';
 import { addressOf } from './route.ts';
 import { RunProducts } from './run-products.tsx';
-import { maySubmit, nodeName, runs } from './state.ts';
+import { maySubmit, nodeName, now, runs } from './state.ts';
 import { useTold } from './use-told.ts';
+import { type Fact, Facts, Section, TextBlock } from './widgets.tsx';
 
 export function RunView({ id }: { readonly id: string }) {
   const params = { path: { run_id: id } };
@@ -30,7 +34,7 @@ export function RunView({ id }: { readonly id: string }) {
       <>
         {back}
         <h1>Run</h1>
-        <p class={trouble === null ? 'soft' : 'refusal'}>{trouble ?? 'asking'}</p>
+        <p class={trouble === null ? 'soft' : 'refusal'}>{trouble ?? 'Loading…'}</p>
       </>
     );
   const isOver = run.finished_at !== null;
@@ -39,12 +43,10 @@ export function RunView({ id }: { readonly id: string }) {
       {back}
       <div class="title-row">
         <h1>
-          <a href={addressOf('functions', run.task_id)}>
-            {run.function_name ?? (run.purpose === 'build' ? 'dependencies' : 'deleted function')}
-          </a>{' '}
-          <span class="soft">{run.input_size.toLocaleString('en')}</span>
+          <a href={addressOf('functions', run.task_id)}>{runLabel(run)}</a>{' '}
+          <span class="soft">size {run.input_size.toLocaleString('en')}</span>
           {run.result?.size_guess && <span class="tag">guessed size</span>}
-          {run.purpose === 'build' && <span class="tag">build</span>}
+          {run.purpose !== 'run' && <span class="tag">{run.purpose}</span>}
         </h1>
         <StateWord state={run.state} />
         {!isOver && maySubmit.value && (
@@ -54,16 +56,20 @@ export function RunView({ id }: { readonly id: string }) {
       {run.error !== null && <p class="mend">{run.error}</p>}
       {run.waits !== null && (
         <p>
-          {run.waits.why}
-          {run.waits.ahead > 0 && `; ${plural(run.waits.ahead, 'run')} of its tenant before it`}
-          {run.waits.turn_in_seconds && `; its turn in about ${formatSeconds(run.waits.turn_in_seconds)}`}
+          Queued: {run.waits.why}
+          {run.waits.ahead > 0 && `; ${plural(run.waits.ahead, 'run')} of the same tenant ahead`}
+          {run.waits.turn_in_seconds &&
+            `; expected to start in about ${formatSeconds(run.waits.turn_in_seconds)}`}
         </p>
       )}
       <Phases run={run} />
-      <Facts run={run} />
       {run.result !== null && <RunProducts id={run.run_id} result={run.result} />}
       <Output id={id} stream="stdout" isOver={isOver} isTruncated={run.result?.stdout_truncated === true} />
       <Output id={id} stream="stderr" isOver={isOver} isTruncated={run.result?.stderr_truncated === true} />
+      <EarlierAttempts run={run} />
+      <Section title="Details">
+        <RunFacts run={run} />
+      </Section>
     </>
   );
 }
@@ -72,13 +78,13 @@ export function RunView({ id }: { readonly id: string }) {
 const LABEL_SHARE = 0.09;
 
 function Phases({ run }: { readonly run: RunDetail }) {
-  const phases = phasesOf(run);
+  const phases = phasesOf(run, now.value);
   const inAll = phases.at(-1)?.toMs ?? 0;
   if (inAll === 0) return null;
   return (
     <section aria-labelledby="phases-title">
-      <h2 id="phases-title">Where its {formatSeconds(inAll / 1000)} went</h2>
-      <ol class="phases">
+      <h2 id="phases-title">Total time: {formatSeconds(inAll / 1000)}</h2>
+      <ol class="phases" aria-hidden="true">
         {phases.map(({ name, fromMs, toMs }) => (
           <li
             key={name}
@@ -86,57 +92,85 @@ function Phases({ run }: { readonly run: RunDetail }) {
             style={{ flexGrow: toMs - fromMs }}
             title={`${name}: ${formatSeconds((toMs - fromMs) / 1000)}`}
           >
-            <span class={(toMs - fromMs) / inAll < LABEL_SHARE ? 'hidden' : ''}>
-              {name} {formatSeconds((toMs - fromMs) / 1000)}
-            </span>
+            <span class={(toMs - fromMs) / inAll < LABEL_SHARE ? 'hidden' : ''}>{name}</span>
           </li>
         ))}
       </ol>
+      <p class="soft note">
+        {phases
+          .map(({ name, fromMs, toMs }) => `${name} ${formatSeconds((toMs - fromMs) / 1000)}`)
+          .join(' · ')}
+      </p>
     </section>
   );
 }
 
-function Facts({ run }: { readonly run: RunDetail }) {
+function RunFacts({ run }: { readonly run: RunDetail }) {
   const { result, choice } = run;
   const usage = result?.usage ?? null;
   const receipt = run.receipt ? describeReceipt(run.receipt) : null;
-  const facts: readonly (readonly [string, string | null])[] = [
-    ['Node', run.node === null ? null : `${nodeName(run.node)}, LLC ${run.domain}`],
-    ['Why there', run.node_reason ?? null],
-    ['Ways', waysOf(run)],
-    ['Why so many', choice && chosenBecause(choice)],
+  const facts: readonly Fact[] = [
+    [
+      'Node',
+      run.node === null ? null : (
+        <a href={addressOf('nodes', run.node)}>
+          {nodeName(run.node)}, LLC domain {run.domain}
+        </a>
+      ),
+    ],
+    ['Placement reason', run.node_reason ?? null],
+    ['Mode', describeMode(run.mode)],
+    ['Cache ways', waysOf(run)],
+    ['Allocation reason', choice && chosenBecause(choice)],
     ['Input size', result?.size_guess?.message ?? null],
-    ['Held', result?.enforcement_reason ?? result?.enforcement ?? null],
-    ['Alone', receipt?.alone ?? null],
-    ['Sharing cost', receipt?.cost ?? null],
+    ['Cache enforcement', result?.enforcement_reason ?? result?.enforcement ?? null],
+    ['Estimated time with the whole cache', receipt?.alone ?? null],
+    ['Estimated cost of sharing the cache', receipt?.cost ?? null],
+    ['Start', result?.warm == null ? null : result.warm ? 'warm' : 'cold'],
     ['Exit status', result?.exit_status == null ? null : `${result.exit_status}`],
     ['CPU time', usage && formatSeconds((usage.user_ns + usage.system_ns) / 1e9)],
-    ['Memory at most', usage && formatBytes(usage.peak_memory_bytes)],
+    ['Peak memory', usage && formatBytes(usage.peak_memory_bytes)],
     ['Attempts', run.attempts > 1 ? `${run.attempts}` : null],
-    ['Raced', run.race ? describeRace(run.race, nodeName) : null],
-    ['Second attempt at', run.rival_of ?? null],
+    ['Speculative execution', run.race ? describeRace(run.race, nodeName) : null],
+    ['Speculative attempt of', run.rival_of ?? null],
     ['Tenant', run.tenant === 'default' ? null : run.tenant],
     ['Command', run.command],
-    ['Run', run.run_id],
+    ['Time limit', formatSeconds(run.time_limit_seconds)],
+    ['Created', new Date(run.created_at).toLocaleString()],
+    ['Run id', run.run_id],
   ];
-  return (
-    <dl class="facts">
-      {facts.map(
-        ([name, value]) =>
-          value !== null && (
-            <div key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </div>
-          ),
-      )}
-    </dl>
-  );
+  return <Facts facts={facts} />;
 }
 
-const waysOf = ({ ways, node }: RunDetail): string => `${ways}${node === null ? ' wanted' : ''}`;
+function EarlierAttempts({ run: { run_id, earlier_attempts: attempts = [] } }: { readonly run: RunDetail }) {
+  const load = (attempt: number, stream: 'stdout' | 'stderr'): Promise<Blob> => {
+    const params = { path: { run_id, attempt: String(attempt) }, query: { stream } };
+    return blobOf(fsched.GET('/runs/{run_id}/attempts/{attempt}/output', { params, parseAs: 'stream' }));
+  };
+  return attempts.map(({ attempt, node, state, error, exception, exit_status }) => (
+    <Section
+      key={attempt}
+      title={`Attempt ${attempt} on ${nodeName(node)}`}
+      tools={
+        exit_status !== null &&
+        (['stdout', 'stderr'] as const).map((stream) => (
+          <Download
+            key={stream}
+            label={`Download ${stream}`}
+            name={`${stream}-${attempt}.txt`}
+            load={() => load(attempt, stream)}
+          />
+        ))
+      }
+    >
+      <TextBlock text={exception?.stack || error || state} />
+    </Section>
+  ));
+}
 
-const percent = (slowdown: number): string => `${Math.round((slowdown - 1) * 100)} %`;
+const waysOf = ({ ways, node }: RunDetail): string => `${ways}${node === null ? ' requested' : ''}`;
+
+const percent = (slowdown: number): string => `${Math.round((slowdown - 1) * 100)}%`;
 
 const chosenBecause = ({
   needed,
@@ -144,4 +178,4 @@ const chosenBecause = ({
   at_most: atMost,
   max_slowdown: allowed,
 }: NonNullable<RunDetail['choice']>): string =>
-  `${needed} needed for at most ${percent(allowed)} slowdown; ${percent(expected)} expected, surely at most ${percent(atMost)}`;
+  `${needed} needed for at most ${percent(allowed)} slowdown; ${percent(expected)} expected, upper bound ${percent(atMost)}`;

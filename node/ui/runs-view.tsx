@@ -1,46 +1,57 @@
-/** All runs: as a picture, and one by one. */
-import { signal } from '@preact/signals';
-import type { Paths, Run } from '../../client/index.ts';
-import { formatAge, formatSeconds, plural } from '../lib/format.ts';
-import { fsched } from './api.ts';
-import { STATE_WORDS, type State, StateWord } from './marks.tsx';
-import { addressOf } from './route.ts';
-import { nodeName, now, pointedRun, runs, tasks } from './state.ts';
-import { Timeline } from './timeline.tsx';
-import { useTold } from './use-told.ts';
-import { unpoint } from './ways-bar.tsx';
+/** Searches and lists runs. */
 
-/** They outlive a look at one run. */
-const wantedState = signal<State | undefined>(undefined);
-const wantedTask = signal<string | undefined>(undefined);
-const limit = signal(100);
-const MOST = 1000;
+import { signal } from '@preact/signals';
+import { useState } from 'preact/hooks';
+import type { Task } from '../../client/index.ts';
+import { plural } from '../lib/format.ts';
+import { fsched } from './api.ts';
+import { functionKey, headersFor, newestVersions, versions } from './function-names.ts';
+import { STATE_WORDS, type State } from './marks.tsx';
+import { QueueNotice } from './queue-notice.tsx';
+import { go } from './route.ts';
+import { RunTable } from './run-table.tsx';
+import { Timeline } from './timeline.tsx';
+import { POLL_MS, useTold } from './use-told.ts';
+import { ErrorText, formatCount, Loading, Pager } from './widgets.tsx';
+
+/** A search can read the archive, so it is repeated less often. */
+const SEARCH_POLL_MS = 15_000;
+const NO_FILTER = { search: '', state: '', function: '' };
+/** Outside the view, so that it survives a visit to a run. */
+const filter = signal(NO_FILTER);
+
+export function showRunsOf(task: Task): void {
+  filter.value = { ...NO_FILTER, function: functionKey(task) };
+  go('runs');
+}
+
+const update =
+  (field: keyof typeof NO_FILTER) =>
+  ({ currentTarget }: { readonly currentTarget: { readonly value: string } }): void => {
+    filter.value = { ...filter.value, [field]: currentTarget.value.trim() };
+  };
 
 export function RunsView() {
-  const query: Paths['/runs']['get']['parameters']['query'] & object = {
-    state: wantedState.value,
-    task_id: wantedTask.value,
-    limit: limit.value,
-  };
-  const { value, trouble } = useTold(
-    (signal) => fsched.GET('/runs', { params: { query }, signal }),
-    [...Object.values(query), runs.value],
-  );
-  const shown = value?.runs ?? [];
   return (
     <>
       <div class="title-row">
         <h1>Runs</h1>
         <form class="filters" onSubmit={(event) => event.preventDefault()}>
+          <input
+            type="search"
+            aria-label="Search runs"
+            placeholder="Run id, function, node or error"
+            size={28}
+            maxLength={200}
+            defaultValue={filter.value.search}
+            onChange={update('search')}
+            onSearch={update('search')}
+          />
+          <button type="submit">Search</button>
           <label>
             State{' '}
-            <select
-              value={wantedState.value ?? ''}
-              onChange={({ currentTarget }) => {
-                wantedState.value = (currentTarget.value || undefined) as State | undefined;
-              }}
-            >
-              <option value="">any</option>
+            <select value={filter.value.state} onChange={update('state')}>
+              <option value="">all</option>
               {Object.entries(STATE_WORDS).map(([state, word]) => (
                 <option key={state} value={state}>
                   {word}
@@ -50,106 +61,57 @@ export function RunsView() {
           </label>
           <label>
             Function{' '}
-            <select
-              value={wantedTask.value ?? ''}
-              onChange={({ currentTarget }) => {
-                wantedTask.value = currentTarget.value || undefined;
-              }}
-            >
-              <option value="">any</option>
-              {tasks.value.map(({ task_id: id, name, version }) => (
-                <option key={id} value={id}>
-                  {version > 1 ? `${name}@${version}` : name}
+            <select value={filter.value.function} onChange={update('function')}>
+              <option value="">all</option>
+              {newestVersions.value.map((task) => (
+                <option key={functionKey(task)} value={functionKey(task)}>
+                  {task.tenant === 'default' ? task.name : `${task.name} (${task.tenant})`}
                 </option>
               ))}
             </select>
           </label>
         </form>
       </div>
-      {trouble !== null && <p class="refusal">{trouble}</p>}
-      <Timeline runs={shown} title="Over time" />
-      <RunTable runs={shown} />
-      {value !== null && shown.length === 0 && <p class="soft">no such runs</p>}
-      {value !== null && value.next !== null && (
-        <p class="soft">
-          {shown.length} of {plural(value.total, 'run')}{' '}
-          {limit.value < MOST && (
-            <button
-              type="button"
-              onClick={() => {
-                limit.value = MOST;
-              }}
-            >
-              Show more
-            </button>
-          )}
-        </p>
-      )}
+      <QueueNotice />
+      <Matches key={JSON.stringify(filter.value)} />
     </>
   );
 }
 
-const COLUMNS = ['Function', 'Size', 'State', 'Node', 'Ways', 'Waited', 'Took', 'Created'] as const;
-
-export function RunTable({ runs: shown }: { readonly runs: readonly Run[] }) {
-  if (shown.length === 0) return null;
-  return (
-    <div class="scroll">
-      <table data-list>
-        <thead>
-          <tr>
-            {COLUMNS.map((title) => (
-              <th key={title} scope="col" class={title.toLowerCase()}>
-                {title}
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {shown.map((run) => (
-            <Row key={run.run_id} run={run} />
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
-
-function Row({ run }: { readonly run: Run }) {
-  const { run_id: id, state, created_at, assigned_at, started_at, finished_at } = run;
-  const created = Date.parse(created_at);
-  const point = () => {
-    pointedRun.value = id;
+function Matches() {
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const { search, state } = filter.value;
+  const task = versions.value.get(filter.value.function)?.[0];
+  const query = {
+    search: search || undefined,
+    state: (state || undefined) as State | undefined,
+    function_name: task?.name,
+    cursor: cursors.at(-1),
   };
+  const { value: page, trouble } = useTold(
+    (signal) => fsched.GET('/runs', { params: { query }, headers: task ? headersFor(task) : {}, signal }),
+    Object.values(query),
+    search === '' ? POLL_MS : SEARCH_POLL_MS,
+  );
+  if (page === null) return <Loading error={trouble} />;
+  const { runs, total, next, unsearched = 0 } = page;
   return (
-    <tr
-      class={pointedRun.value === id ? 'pointed' : ''}
-      onPointerEnter={point}
-      onPointerLeave={unpoint}
-      onFocusIn={point}
-      onFocusOut={unpoint}
-    >
-      <td class="function">
-        <a data-row href={addressOf('runs', id)}>
-          {run.function_name ?? (run.purpose === 'build' ? 'dependencies' : 'deleted function')}
-        </a>
-        {run.purpose === 'benchmark' && <span class="tag">measurement</span>}
-        {run.purpose === 'build' && <span class="tag">build</span>}
-      </td>
-      <td class="size">{run.input_size.toLocaleString('en')}</td>
-      <td class="state">
-        <StateWord state={state} />
-      </td>
-      <td class="node">{run.node === null ? '' : nodeName(run.node)}</td>
-      <td class="ways">{run.ways}</td>
-      <td class="waited">{between(created, assigned_at ?? finished_at)}</td>
-      <td class="took">{started_at === null ? '' : between(Date.parse(started_at), finished_at)}</td>
-      <td class="created">
-        <time dateTime={created_at}>{formatAge(now.value - created)}</time>
-      </td>
-    </tr>
+    <>
+      <ErrorText error={trouble} />
+      {unsearched > 0 && (
+        <p class="mend">
+          {formatCount(unsearched)} older runs were not searched. Select a function or a state to search
+          further back.
+        </p>
+      )}
+      {search === '' && <Timeline runs={runs} title="Timeline of the listed runs" />}
+      <RunTable runs={runs} empty="No matching runs." />
+      {total > runs.length && (
+        <p class="soft note">
+          {runs.length} of {plural(total, 'run')}
+        </p>
+      )}
+      <Pager cursors={cursors} next={next} onChange={setCursors} />
+    </>
   );
 }
-
-const between = (fromMs: number, to: string | null): string =>
-  formatSeconds(Math.max(0, (to === null ? now.value : Date.parse(to)) - fromMs) / 1000);

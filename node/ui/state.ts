@@ -61,4 +61,10 @@ const namesByRun = computed(
 export const runName = (id: string): string =>
   runsById.value.get(id)?.function_name ??
   namesByRun.value.get(id) ??
-  (caller.value?.tenant == null ? id : 'of others');
+  (caller.value?.tenant == null ? id : 'another tenant');
+
+/** Nodes report the cache ways of an instance among their runs, under the instance id. */
+export const instancesById = computed(
+  () =>
+    new Map(cluster.value?.members.flatMap(({ instances = [] }) => instances).map((each) => [each.id, each])),
+);

@@ -3,10 +3,13 @@
 import type { Tenant } from '../../client/index.ts';
 import { formatAge, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
+import { runLabel } from './function-names.ts';
+import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { lendable } from './segments.ts';
 import { cluster, now, runs, tenants } from './state.ts';
 import { useTold } from './use-told.ts';
+import { Meter } from './widgets.tsx';
 
 const SHOWN = 50;
 
@@ -16,7 +19,8 @@ export function TenantsView() {
   return (
     <>
       <h1>Tenants</h1>
-      <div class="scroll">
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
+      <div class="scroll" tabIndex={0}>
         <table class="tenants">
           <thead>
             <tr>
@@ -24,12 +28,12 @@ export function TenantsView() {
               <th scope="col" class="number">
                 Weight
               </th>
-              <th scope="col">Ways now</th>
+              <th scope="col">Allocated ways</th>
               <th scope="col" class="number">
-                Runs
+                Running
               </th>
               <th scope="col" class="number">
-                Wait
+                Queued
               </th>
               <th scope="col" class="number">
                 Way-seconds today
@@ -44,8 +48,9 @@ export function TenantsView() {
         </table>
       </div>
       <p class="soft note">
-        Scarce ways go in turn to whoever had least way-seconds for its weight. What parts have counts for the
-        whole: <code>acme</code> with <code>acme.web</code>.
+        When capacity is scarce, the tenant with the fewest way-seconds (cache ways × time) relative to its
+        weight goes first. Usage of a subtenant such as <code>acme.web</code> also counts for{' '}
+        <code>acme</code>.
       </p>
       <Queue />
     </>
@@ -60,7 +65,9 @@ function Row({ tenant, ways }: { readonly tenant: Tenant; readonly ways: number 
       <th scope="row">{tenant.name}</th>
       <td class="number">{tenant.weight}</td>
       <td class="share">
-        <Meter value={tenant.ways} of={limits.ways ?? ways} isLimit={limits.ways !== null} />
+        <Meter value={tenant.ways} of={limits.ways ?? ways}>
+          {withLimit(tenant.ways, limits.ways)}
+        </Meter>
       </td>
       <td class="number">{withLimit(tenant.running, limits.runs)}</td>
       <td class="number">{withLimit(tenant.queued, limits.queued)}</td>
@@ -76,52 +83,24 @@ const withLimit = (value: number, limit: number | null) => (
   </>
 );
 
-function Meter({
-  value,
-  of,
-  isLimit,
-}: {
-  readonly value: number;
-  readonly of: number;
-  readonly isLimit: boolean;
-}) {
-  return (
-    <span class="meter">
-      <span class="track" aria-hidden="true">
-        <span style={{ inlineSize: `${of === 0 ? 0 : Math.min(100, (100 * value) / of)}%` }} />
-      </span>
-      {value}
-      {isLimit && <span class="soft"> of {of}</span>}
-    </span>
-  );
-}
-
 function Queue() {
   const { value, trouble } = useTold(
     (signal) => fsched.GET('/runs', { params: { query: { state: 'queued', limit: SHOWN } }, signal }),
     [runs.value],
   );
   const waiting = value?.runs ?? [];
-  const [first] = waiting.toReversed();
-  const ask = (run_id: string) => (signal: AbortSignal) =>
-    fsched.GET('/runs/{run_id}', { params: { path: { run_id } }, signal });
-  const oldest = useTold(first ? ask(first.run_id) : null, [first?.run_id, runs.value]).value;
   return (
     <section aria-labelledby="queue-title">
       <h2 id="queue-title">Queue</h2>
       {trouble !== null && <p class="refusal">{trouble}</p>}
-      {value !== null && waiting.length === 0 && <p class="soft">Nobody waits.</p>}
-      {waiting.length > 0 && oldest?.waits != null && (
-        <p>
-          {oldest.function_name ?? 'deleted function'}, which has waited for longest: {oldest.waits.why}
-        </p>
-      )}
+      {value !== null && waiting.length === 0 && <p class="soft">No runs are queued.</p>}
+      <QueueNotice />
       {waiting.length > 0 && (
         <ul class="queue" data-list>
           {waiting.map((run) => (
             <li key={run.run_id}>
-              <a data-row href={addressOf('runs', run.run_id)} title="What it waits for">
-                {run.function_name ?? 'deleted function'}
+              <a data-row href={addressOf('runs', run.run_id)} title="Show why this run is queued">
+                {runLabel(run)}
               </a>{' '}
               <span class="soft">
                 {run.tenant}, {plural(run.ways, 'way')}

@@ -1,12 +1,15 @@
 /** Who had which part of which cache, and for how long. */
+
 import { useState } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
 import { formatSeconds, plural } from '../lib/format.ts';
+import { runLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
 import { cluster, nodeName, now, pointedRun, runsById } from './state.ts';
 import { type Bar, laneKey, layOut, lentShare, ticksOf } from './timeline-layout.ts';
 import { unpoint } from './ways-bar.tsx';
+import { formatClock } from './widgets.tsx';
 
 const SPANS = [
   ['1 min', 60],
@@ -14,7 +17,11 @@ const SPANS = [
   ['15 min', 900],
   ['1 h', 3600],
 ] as const;
-const MOST_TICKS = 6;
+const MOST_TICKS = 5;
+/** A label beyond this share of the axis would be cut off. */
+const LAST_TICK = 0.85;
+/** Runs that share ways can stack higher than the cache. Their lane is then scaled down. */
+const MAX_LANE_PIXELS = 120;
 /** Of one way, in pixels: less where there are many lanes. */
 const wayHeight = (lanes: number): number => (lanes <= 4 ? 5 : lanes <= 12 ? 3 : 2);
 /** A label needs so many ways' height, and so much of the width. */
@@ -41,7 +48,7 @@ export function Timeline({ runs, title }: TimelineProps) {
       <div class="title-row">
         <h2 id="timeline-title">{title}</h2>
         <fieldset class="choice">
-          <legend class="hidden">How far back</legend>
+          <legend class="hidden">Time range</legend>
           {SPANS.map(([label, value]) => (
             <label key={value}>
               <input
@@ -58,25 +65,35 @@ export function Timeline({ runs, title }: TimelineProps) {
       {lanes.map(({ key, height, bars }) => (
         <div class="lane" key={key}>
           <p class="soft">{laneName(key)}</p>
-          <ul style={{ blockSize: `${height * pixels}px` }} aria-label={`Runs on ${laneName(key)}`}>
+          <ul
+            style={{ blockSize: `${Math.min(MAX_LANE_PIXELS, height * pixels)}px` }}
+            aria-label={`Runs on ${laneName(key)}`}
+          >
             {bars.map((bar) => (
-              <Block key={bar.run.run_id} bar={bar} at={at} pixels={pixels} />
+              <Block
+                key={bar.run.run_id}
+                bar={bar}
+                at={at}
+                pixels={Math.min(pixels, MAX_LANE_PIXELS / height)}
+              />
             ))}
           </ul>
           <p class="lent">
-            <strong>{Math.round(100 * lentShare(bars, domainWays.get(key) ?? 1, window))} %</strong>{' '}
-            <span class="soft">lent</span>
+            <strong>{Math.round(100 * lentShare(bars, domainWays.get(key) ?? 1, window))}%</strong>{' '}
+            <span class="soft">allocated</span>
           </p>
         </div>
       ))}
       <div class="lane axis" aria-hidden="true">
         <p />
         <div>
-          {ticksOf(window, MOST_TICKS).map((ms) => (
-            <span key={ms} style={{ insetInlineStart: `${100 * at(ms)}%` }}>
-              {new Date(ms).toLocaleTimeString([], { hour12: false })}
-            </span>
-          ))}
+          {ticksOf(window, MOST_TICKS)
+            .filter((ms) => at(ms) <= LAST_TICK)
+            .map((ms) => (
+              <span key={ms} style={{ insetInlineStart: `${100 * at(ms)}%` }}>
+                {formatClock(ms)}
+              </span>
+            ))}
         </div>
       </div>
       <Pointed />
@@ -120,20 +137,20 @@ function Block({ bar: { run, fromMs, toMs, level }, at, pixels }: BlockProps) {
         onPointerEnter={point}
         onPointerLeave={unpoint}
       >
-        {hasLabel ? run.function_name : ''}
+        {hasLabel ? runLabel(run) : ''}
       </a>
     </li>
   );
 }
 
 const sentenceOf = (run: Run): string => {
-  const { function_name: name, input_size: size, ways, node, state, assigned_at, finished_at } = run;
+  const { input_size: size, ways, node, state, assigned_at, finished_at } = run;
   const took =
     assigned_at === null
       ? null
       : (finished_at === null ? now.value : Date.parse(finished_at)) - Date.parse(assigned_at);
   return [
-    `${name ?? 'a deleted function'} ${size.toLocaleString('en')}`,
+    `${runLabel(run)}, size ${size.toLocaleString('en')}`,
     node === null ? null : `${plural(ways, 'way')} on ${nodeName(node)}`,
     took === null ? null : formatSeconds(Math.max(0, took) / 1000),
     STATE_WORDS[state],
@@ -147,7 +164,9 @@ function Pointed() {
   const run = runsById.value.get(pointedRun.value ?? '');
   if (run === undefined)
     return (
-      <p class="caption soft">A block is a run: as high as its ways, as wide as the time that it had them.</p>
+      <p class="caption soft">
+        Each block is a run: its height is its cache ways, its width is its duration. Instances are not shown.
+      </p>
     );
   return (
     <p class="caption">

@@ -12,11 +12,11 @@ export function Trouble() {
     return (
       <section class="trouble" role="alert">
         <p>
-          <strong>{told.message}.</strong> It is asked until it answers; what you see is what it last said.
+          <strong>{told.message}.</strong> Reconnecting. The data shown may be out of date.
         </p>
         {members.length > 1 && (
           <p>
-            Every other member serves this page, too
+            The other nodes also serve this dashboard
             {others.length > 0 && ': '}
             {others.map(({ id, name, host }) => (
               <a key={id} href={elsewhere(host)}>
@@ -32,12 +32,12 @@ export function Trouble() {
   const reasons = health?.reasons ?? [];
   if (told.state !== 'old' && reasons.length === 0) return null;
   return (
-    <section class="trouble" aria-label="What to look at">
+    <section class="trouble" aria-label="Health warnings">
       {told.state === 'old' && (
         <p role="status">
-          <strong>There is no master now.</strong> This is what the node itself knows,{' '}
-          {told.ageSeconds > 1e6 ? 'of an unknown time' : `from ${formatAge(told.ageSeconds * 1000)}`}; it
-          goes on by itself once a majority of the voters is up.
+          <strong>The cluster has no master.</strong> This is the node's local data,{' '}
+          {told.ageSeconds > 1e6 ? 'of unknown age' : `from ${formatAge(told.ageSeconds * 1000)}`}. Updates
+          resume when a quorum of voters is up.
         </p>
       )}
       <Reasons reasons={reasons.slice(0, MOST_REASONS)} />

@@ -2,16 +2,17 @@
 
 import type { Domain } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
+import { runLabel, taskLabel } from './function-names.ts';
 import { addressOf } from './route.ts';
 import { ioWays, type Segment, segmentsOf } from './segments.ts';
-import { pointedRun, runName } from './state.ts';
+import { instancesById, pointedRun, runName, runsById } from './state.ts';
 
 const MEANINGS = [
-  ['run', 'one run’s'],
-  ['filled', 'what it fills'],
-  ['counted', 'counted only'],
+  ['run', 'dedicated'],
+  ['filled', 'occupied'],
+  ['counted', 'allocated, not enforced'],
   ['pool', 'shared pool'],
-  ['reserve', 'reserve'],
+  ['reserve', 'system reserve'],
   ['foreign', 'other programs'],
   ['free', 'free'],
 ] as const;
@@ -22,7 +23,7 @@ export function WaysLegend({ domains }: { readonly domains: readonly Domain[] })
   const seen = new Set(segments.map(kindOf));
   if (segments.some(({ filled }) => filled !== null)) seen.add('filled');
   return (
-    <ul class="legend" aria-label="What the cells mean">
+    <ul class="legend" aria-label="Legend">
       {MEANINGS.filter(([kind]) => seen.has(kind)).map(([kind, meaning]) => (
         <li key={kind}>
           <span class={`swatch ${kind}`} aria-hidden="true" />
@@ -58,7 +59,7 @@ export function WaysBar({ domain, many }: { readonly domain: Domain; readonly ma
               inlineSize: `${(100 * io.ways) / domain.ways}%`,
             }}
           >
-            also devices
+            shared with I/O
           </span>
         </div>
       )}
@@ -66,14 +67,23 @@ export function WaysBar({ domain, many }: { readonly domain: Domain; readonly ma
         <p class="ways-sharing">
           In the shared pool:{' '}
           {sharing.map(({ run_id: id }) => (
-            <a key={id} href={addressOf('runs', id)}>
-              {runName(id)}
+            <a key={id} href={holderOf(id).href}>
+              {holderOf(id).name}
             </a>
           ))}
         </p>
       )}
     </div>
   );
+}
+
+/** An instance has no page of its own, so it links to its function. */
+function holderOf(id: string): { readonly name: string; readonly href: string } {
+  const taskId = instancesById.value.get(id)?.task_id;
+  const run = runsById.value.get(id);
+  if (taskId === undefined) return { name: run ? runLabel(run) : runName(id), href: addressOf('runs', id) };
+  if (taskId === null) return { name: 'another tenant', href: addressOf('nodes') };
+  return { name: `${taskLabel(taskId, 'function')} instance`, href: addressOf('functions', taskId) };
 }
 
 const kindOf = ({ owner }: Segment): string =>
@@ -87,17 +97,17 @@ function Part({ segment, domain }: { readonly segment: Segment; readonly domain:
   const amount = plural(ways, 'way');
   if (owner.kind === 'run') {
     const { runId } = owner;
-    const name = runName(runId);
+    const { name, href } = holderOf(runId);
     const own = Math.min(ways, domain.runs.find((run) => run.run_id === runId)?.ways ?? ways);
     const spare = ways - own;
     const holds =
-      filled === null ? '' : `, ${formatBytes(Math.round(filled * ways * domain.way_bytes))} filled`;
+      filled === null ? '' : `, ${formatBytes(Math.round(filled * ways * domain.way_bytes))} occupied`;
     const point = () => {
       pointedRun.value = runId;
     };
     return (
       <a
-        href={addressOf('runs', runId)}
+        href={href}
         title={`${name}: ${spare === 0 ? amount : `${plural(own, 'way')} and ${spare} spare`}${holds}`}
         class={pointedRun.value === runId ? 'pointed' : ''}
         onPointerEnter={point}
@@ -112,7 +122,8 @@ function Part({ segment, domain }: { readonly segment: Segment; readonly domain:
     );
   }
   const sharing = domain.runs.filter(({ hold }) => hold === 'pool').length;
-  const said = owner.kind === 'pool' ? `shared by ${plural(sharing, 'run')}` : owner.kind;
+  const said =
+    owner.kind === 'pool' ? `shared pool of ${sharing}` : MEANINGS.find(([kind]) => kind === owner.kind)?.[1];
   return (
     <span title={`${said}: ${amount}`}>
       {water}

@@ -46,7 +46,7 @@ export async function visit(browser: Browser, url: string, token: string): Promi
   });
   await page.goto(url);
   await page.getByLabel('API token').fill(token);
-  await page.getByRole('button', { name: 'Enter' }).click();
+  await page.getByRole('button', { name: 'Sign in' }).click();
   await page.getByRole('navigation').waitFor();
   return { page, complaints };
 }

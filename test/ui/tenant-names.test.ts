@@ -18,7 +18,7 @@ test("the dashboard runs the function it shows, not the caller's function of the
   await using browser = await launchBrowser();
   for (const token of [node.apiToken, parent.token]) {
     const { page, complaints } = await visit(browser, `${node.rest}/ui#/functions/${shown}`, token);
-    const form = page.getByRole('form', { name: 'Run it' });
+    const form = page.getByRole('form', { name: 'Run' });
     await form.getByLabel('Input size').fill('1');
     await form.getByRole('button', { name: 'Run' }).click();
     assert.equal((await page.getByText(/^ran in /).innerText()).trim(), 'ran in red.web');

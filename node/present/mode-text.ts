@@ -1,0 +1,11 @@
+/** Explains the modes of the original API, whose names say little on their own. */
+
+const MEANINGS = new Map([
+  ['INOP', 'no cache prediction'],
+  ['BENCHMARKED', 'measured at this input size'],
+  ['ASSISTED', 'predicted from other sizes or runs'],
+]);
+
+/** A mode from a newer node is shown without an explanation. */
+export const describeMode = (mode: string): string =>
+  MEANINGS.has(mode) ? `${mode} (${MEANINGS.get(mode)})` : mode;

@@ -1,0 +1,36 @@
+/** Turns the sparse call statistics of a function into rates and chart series. Pure. */
+import type { FunctionStats } from '../../client/index.ts';
+import type * as Activity from '../../protocols/schema/function-activity.ts';
+
+/** Importing the value would add the schema library to the page. The type keeps the two equal. */
+const INTERVAL_MS: typeof Activity.INTERVAL_MS = 10_000;
+const MIN_SLOTS = 12;
+const RATE_SLOTS = 6;
+
+export type Interval = FunctionStats['intervals'][number];
+
+export interface Slot {
+  readonly atMs: number;
+  /** Undefined if there were no calls. */
+  readonly interval: Interval | undefined;
+}
+
+/** Every interval from the first call until now, and at least two minutes. */
+export function slotsOf(intervals: readonly Interval[], nowMs: number): readonly Slot[] {
+  const maxSlots: typeof Activity.KEPT_INTERVALS = 90;
+  const byTime = new Map(intervals.map((interval) => [Date.parse(interval.at), interval]));
+  const lastMs = Math.max(nowMs - (nowMs % INTERVAL_MS), ...byTime.keys());
+  const used = (lastMs - Math.min(lastMs, ...byTime.keys())) / INTERVAL_MS + 1;
+  const length = Math.min(maxSlots, Math.max(MIN_SLOTS, used));
+  return Array.from({ length }, (_, index) => {
+    const atMs = lastMs - (length - 1 - index) * INTERVAL_MS;
+    return { atMs, interval: byTime.get(atMs) };
+  });
+}
+
+/** Calls per second in about the last minute. The current interval counts only as far as it has elapsed. */
+export function callRate(intervals: readonly Interval[], nowMs: number): number {
+  const spanMs = (RATE_SLOTS - 1) * INTERVAL_MS + (nowMs % INTERVAL_MS);
+  const recent = intervals.filter(({ at }) => Date.parse(at) >= nowMs - spanMs);
+  return (1000 * recent.reduce((sum, { calls }) => sum + calls, 0)) / spanMs;
+}

@@ -1,0 +1,109 @@
+/** The statistics and instances of a function's direct calls. */
+import type { FunctionStats, Task } from '../../client/index.ts';
+import { formatAge, formatSeconds, plural } from '../lib/format.ts';
+import { describeMode } from '../present/mode-text.ts';
+import { fsched } from './api.ts';
+import { callRate, slotsOf } from './call-series.ts';
+import { headersFor, versionedName } from './function-names.ts';
+import { addressOf } from './route.ts';
+import { now } from './state.ts';
+import { type Series, TimeChart } from './time-chart.tsx';
+import { POLL_MS, useTold } from './use-told.ts';
+import { ErrorText, Facts, formatCount, Loading, Section, Table } from './widgets.tsx';
+
+/** Cumulative, so that the bars appear stacked. */
+const CALLS: readonly Series[] = [
+  { label: 'rejected', colour: '--done', read: ({ calls, rejected }) => calls + rejected },
+  { label: 'succeeded', colour: '--accent', read: ({ calls }) => calls },
+  { label: 'failed', colour: '--warn', read: ({ errors }) => errors },
+];
+const LATENCY: readonly Series[] = [
+  { label: 'p99', colour: '--warn', read: ({ p99_ms }) => p99_ms },
+  { label: 'p95', colour: '--soft', read: ({ p95_ms }) => p95_ms },
+  { label: 'p50', colour: '--accent', read: ({ p50_ms }) => p50_ms },
+];
+
+const latency = (ms: number | null): string => (ms === null ? '–' : formatSeconds(ms / 1000));
+/** Significant digits keep a rare error from being rounded to zero. */
+const rounded = (value: number): string =>
+  value.toLocaleString('en', { maximumSignificantDigits: value < 1 ? 2 : 3 });
+
+export function CallStats({ task }: { readonly task: Task }) {
+  const params = { path: { name: versionedName(task) } };
+  const { value: stats, trouble } = useTold(
+    (signal) => fsched.GET('/functions/{name}/stats', { params, headers: headersFor(task), signal }),
+    [],
+    POLL_MS,
+  );
+  if (stats === null) return <Loading error={trouble} />;
+  const { total, intervals, unreachable } = stats;
+  const slots = slotsOf(intervals, now.value);
+  return (
+    <>
+      <Section title="Direct calls" tools={<span class="soft">All versions, last 15 minutes</span>}>
+        <ErrorText error={trouble} />
+        {unreachable.length > 0 && (
+          <p class="mend">Statistics and logs are incomplete: {unreachable.join(', ')} did not respond.</p>
+        )}
+        <Facts
+          look="tiles"
+          facts={[
+            ['Calls', formatCount(total.calls)],
+            ['Call rate (1 min)', `${rounded(callRate(intervals, now.value))}/s`],
+            ['Error rate', total.calls === 0 ? '–' : `${rounded((100 * total.errors) / total.calls)}%`],
+            ['Rejected', formatCount(total.rejected)],
+            ['Latency p50', latency(total.p50_ms)],
+            ['Latency p95', latency(total.p95_ms)],
+            ['Latency p99', latency(total.p99_ms)],
+            ['Cold starts', formatCount(total.cold_starts)],
+          ]}
+        />
+        {total.rejected > 0 && (
+          <p class="mend">
+            Rejected calls did not start. Check the free CPUs of the <a href={addressOf('nodes')}>nodes</a>,
+            the <a href={addressOf('tenants')}>tenant's quota</a> and <code>--max-instances</code>.
+          </p>
+        )}
+        {intervals.length > 0 && (
+          <div class="columns">
+            <TimeChart title="Calls per 10 s" kind="bars" slots={slots} series={CALLS} />
+            <TimeChart title="Latency in ms" kind="lines" slots={slots} series={LATENCY} />
+          </div>
+        )}
+      </Section>
+      <Instances task={task} instances={stats.instances} />
+    </>
+  );
+}
+
+function Instances({
+  task: { scaling },
+  instances,
+}: {
+  readonly task: Task;
+  readonly instances: FunctionStats['instances'];
+}) {
+  const limits = scaling && (
+    <span class="soft">
+      Minimum {scaling.min_instances}, maximum {scaling.max_instances},{' '}
+      {plural(scaling.concurrency ?? 1, 'call')} at a time each
+    </span>
+  );
+  return (
+    <Section title="Instances" tools={limits}>
+      <Table
+        rows={instances}
+        keyOf={({ id }) => id}
+        empty="No instances. The next direct call is a cold start."
+        columns={{
+          Node: ({ node }) => <a href={addressOf('nodes', node)}>{node}</a>,
+          Version: ({ version }) => version,
+          State: ({ state }) => state,
+          'Cache ways': ({ ways }) => ways,
+          Mode: ({ mode }) => describeMode(mode),
+          Started: ({ created_at }) => formatAge(now.value - Date.parse(created_at)),
+        }}
+      />
+    </Section>
+  );
+}

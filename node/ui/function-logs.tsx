@@ -1,0 +1,105 @@
+/** Follows the output and errors of a function's direct calls. */
+import { useRef, useState } from 'preact/hooks';
+import type { FunctionLog, Task } from '../../client/index.ts';
+import { printableLines } from '../../protocols/schema/text.ts';
+import { fsched, told } from './api.ts';
+import { Download } from './download.tsx';
+import { headersFor, versionedName } from './function-names.ts';
+import { POLL_MS, useTold } from './use-told.ts';
+import { ErrorText, formatClock, Section } from './widgets.tsx';
+
+const KEPT_ENTRIES = 2_000;
+const SHOWN_ENTRIES = 200;
+
+type Entry = FunctionLog['entries'][number] & { readonly key: number };
+
+/** Errors have their own limit, so that ordinary output does not push them out. */
+function trim(entries: readonly Entry[]): readonly Entry[] {
+  const errors = new Set(entries.filter(({ stream }) => stream === 'error').slice(-SHOWN_ENTRIES));
+  return entries.filter((entry, index) => index >= entries.length - KEPT_ENTRIES || errors.has(entry));
+}
+
+function useLog(task: Task) {
+  const log = useRef({ cursor: '', count: 0, entries: [] as readonly Entry[] }).current;
+  const loadNewer = async (signal: AbortSignal) => {
+    const params = { path: { name: versionedName(task) }, query: { cursor: log.cursor } };
+    const call = fsched.GET('/functions/{name}/logs', { params, headers: headersFor(task), signal });
+    const { cursor, entries } = await told(call);
+    log.cursor = cursor;
+    log.entries = trim([...log.entries, ...entries.map((entry) => ({ ...entry, key: log.count++ }))]);
+    return { data: log.entries, response: (await call).response };
+  };
+  return useTold(loadNewer, [], POLL_MS);
+}
+
+const lineOf = ({ at, node, request_id, stream, text }: Entry): string =>
+  `${at} ${node} ${request_id ?? '-'} ${stream} ${text.trimEnd()}\n`;
+
+export function FunctionLogs({ task }: { readonly task: Task }) {
+  const { value: entries, trouble } = useLog(task);
+  const [filter, setFilter] = useState('');
+  const [errorsOnly, setErrorsOnly] = useState(false);
+  const wanted = filter.trim().toLowerCase();
+  const matches = (entries ?? []).filter(
+    ({ stream, text, request_id }) =>
+      (!errorsOnly || stream === 'error') &&
+      (request_id?.startsWith(wanted) || text.toLowerCase().includes(wanted)),
+  );
+  const showCall = (id: string | null): void => {
+    setFilter(id ?? '');
+    setErrorsOnly(false);
+  };
+  const tools = (
+    <>
+      <input
+        type="search"
+        aria-label="Filter logs"
+        placeholder="Text or request id"
+        value={filter}
+        onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+      />
+      <label class="check">
+        <input type="checkbox" checked={errorsOnly} onChange={() => setErrorsOnly(!errorsOnly)} />
+        Errors only
+      </label>
+      <Download name={`${task.name}.log`} load={() => matches.map(lineOf).join('')} />
+    </>
+  );
+  return (
+    <Section title="Logs" tools={tools}>
+      <ErrorText error={trouble} />
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
+      <ol class="log" tabIndex={0}>
+        {matches
+          .slice(-SHOWN_ENTRIES)
+          .reverse()
+          .map(({ key, at, node, version, request_id: id, stream, text }) => (
+            <li key={key}>
+              <p class="soft">
+                <time dateTime={at}>{formatClock(at)}</time> · {stream} · version {version} · {node}{' '}
+                {id !== null && (
+                  <button
+                    type="button"
+                    class="plain"
+                    title="Show only this call"
+                    onClick={() => showCall(id)}
+                  >
+                    {id.slice(0, 8)}
+                  </button>
+                )}
+              </p>
+              <pre class={stream === 'error' ? 'bad' : ''}>{printableLines(text.trimEnd())}</pre>
+            </li>
+          ))}
+        {entries !== null && matches.length === 0 && (
+          <li class="soft">
+            {entries.length === 0
+              ? 'No logs from direct calls. Each durable run has its own.'
+              : 'No matching entries.'}
+          </li>
+        )}
+        {matches.length > SHOWN_ENTRIES && <li class="soft">Filter or download to see older entries.</li>}
+      </ol>
+    </Section>
+  );
+}

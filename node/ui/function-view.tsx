@@ -1,0 +1,137 @@
+/** One function: its calls, instances, logs, runs and cache profile. */
+import { useRef, useState } from 'preact/hooks';
+import type { Run, RunList, Task, TaskDetail } from '../../client/index.ts';
+import { formatAge, formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { timesOf } from '../present/run-times.ts';
+import { fsched } from './api.ts';
+import { CallStats } from './call-stats.tsx';
+import { CurvePart } from './curve-part.tsx';
+import { BenchmarkForm, RunForm } from './forms.tsx';
+import { FunctionLogs } from './function-logs.tsx';
+import { functionKey, headersFor, versionedName, versions } from './function-names.ts';
+import { InvokeForm } from './invoke-form.tsx';
+import { isBad } from './marks.tsx';
+import { QueueNotice } from './queue-notice.tsx';
+import { go } from './route.ts';
+import { RunTable } from './run-table.tsx';
+import { showRunsOf } from './runs-view.tsx';
+import { maySubmit, now, tasks } from './state.ts';
+import { POLL_MS, useTold } from './use-told.ts';
+import { Facts, formatCount, Loading, Section } from './widgets.tsx';
+
+const SAMPLED_RUNS = 100;
+const LISTED_RUNS = 10;
+
+export function FunctionView({ id }: { readonly id: string }) {
+  const { value: task, trouble } = useTold(
+    (signal) => fsched.GET('/tasks/{task_id}', { params: { path: { task_id: id } }, signal }),
+    [id, tasks.value],
+  );
+  return task === null ? <Loading error={trouble} /> : <Details task={task} />;
+}
+
+function Details({ task }: { readonly task: TaskDetail }) {
+  const query = { function_name: task.name, limit: SAMPLED_RUNS };
+  const { value: page, trouble } = useTold(
+    (signal) => fsched.GET('/runs', { params: { query }, headers: headersFor(task), signal }),
+    [],
+    POLL_MS,
+  );
+  const [chosenSize, setSize] = useState<number | null>(null);
+  const sizes = [...new Set(task.profiles.map(({ input_size }) => input_size))].toSorted((a, b) => a - b);
+  // Without a benchmark, the default is the size of a recent run. It is set once, because the forms reset with it.
+  const runSize = useRef<number | undefined>(undefined);
+  runSize.current ??= page?.runs.find(
+    (run) => run.task_id === task.task_id && run.purpose === 'run',
+  )?.input_size;
+  const size = chosenSize ?? sizes.at(-1) ?? runSize.current ?? null;
+  const isHandler = task.deployment?.handler != null;
+  return (
+    <div class="function-page">
+      <Heading task={task} />
+      {task.drift !== null && <p class="mend">{task.drift.message}</p>}
+      {isHandler && <CallStats task={task} />}
+      <div class="columns console">
+        {maySubmit.value && (isHandler ? <InvokeForm task={task} /> : <RunForm task={task} size={size} />)}
+        {isHandler && <FunctionLogs task={task} />}
+      </div>
+      {page === null ? <Loading error={trouble} /> : <DurableRuns task={task} page={page} />}
+      <CurvePart task={task} sizes={sizes} size={size} onSize={setSize} />
+      {maySubmit.value && <BenchmarkForm task={task} size={size} />}
+    </div>
+  );
+}
+
+function Heading({ task }: { readonly task: Task }) {
+  const all = versions.value.get(functionKey(task)) ?? [task];
+  const handler = task.deployment?.handler;
+  const limit = task.settings?.time_limit_seconds;
+  const facts = [
+    handler
+      ? `${handler.name} in ${handler.file}`
+      : [task.command ?? [], task.entry ?? task.file_name].flat().join(' '),
+    formatBytes(task.size),
+    limit && `time limit ${formatSeconds(limit)}`,
+    task.memory_bytes && `${formatBytes(task.memory_bytes)} of memory`,
+    task.max_running && `concurrency limit ${task.max_running}`,
+    `deployed ${formatAge(now.value - Date.parse(task.created_at))}`,
+  ];
+  return (
+    <header class="title-row">
+      <div>
+        <h2 class="big">{versionedName(task)}</h2>
+        <p class="soft">{facts.filter(Boolean).join(' · ')}</p>
+      </div>
+      <label>
+        Version{' '}
+        <select value={task.task_id} onChange={({ currentTarget }) => go('functions', currentTarget.value)}>
+          {all.map(({ task_id: id, version }, index) => (
+            <option key={id} value={id}>
+              {index === 0 ? `${version} (latest)` : version}
+            </option>
+          ))}
+        </select>
+      </label>
+    </header>
+  );
+}
+
+function DurableRuns({ task, page }: { readonly task: Task; readonly page: RunList }) {
+  const finished = page.runs.filter(
+    (run) => run.purpose === 'run' && (run.state === 'succeeded' || isBad(run.state)),
+  );
+  const search = (
+    <button type="button" onClick={() => showRunsOf(task)}>
+      Search {plural(page.total, 'run')}
+    </button>
+  );
+  return (
+    <Section title="Durable runs" tools={page.total > 0 && search}>
+      <QueueNotice among={page.runs} />
+      {finished.length > 0 && <RunStats finished={finished} />}
+      <RunTable runs={page.runs.slice(0, LISTED_RUNS)} empty="No runs. Direct calls do not create runs." />
+    </Section>
+  );
+}
+
+function RunStats({ finished }: { readonly finished: readonly Run[] }) {
+  const times = finished.map((run) => timesOf(run, now.value));
+  const percentile = (part: 'totalSeconds' | 'waitedSeconds', share: number): string =>
+    formatSeconds(
+      times.map((each) => each[part]).sort((a, b) => a - b)[Math.ceil(share * times.length) - 1] ?? 0,
+    );
+  const failed = finished.filter(({ state }) => isBad(state)).length;
+  return (
+    <Facts
+      look="tiles"
+      facts={[
+        ['Recently finished', formatCount(finished.length)],
+        ['Error rate', `${((100 * failed) / finished.length).toFixed(1)}%`],
+        ['Wait p50', percentile('waitedSeconds', 0.5)],
+        ['Total p50', percentile('totalSeconds', 0.5)],
+        ['Total p95', percentile('totalSeconds', 0.95)],
+        ['Total p99', percentile('totalSeconds', 0.99)],
+      ]}
+    />
+  );
+}

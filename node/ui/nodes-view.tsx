@@ -1,0 +1,150 @@
+/** The CPU, memory, cache and workload of the nodes. */
+import type { Worker } from '../../client/index.ts';
+import { formatBytes, plural } from '../lib/format.ts';
+import { schedulableCpus } from '../present/cpu-usage.ts';
+import { fsched } from './api.ts';
+import { NodeActions, NodeTags } from './cluster-view.tsx';
+import { taskLabel } from './function-names.ts';
+import { QueueNotice } from './queue-notice.tsx';
+import { addressOf } from './route.ts';
+import { RunTable } from './run-table.tsx';
+import { cluster, mayOperate, runs } from './state.ts';
+import { POLL_MS, useTold } from './use-told.ts';
+import { WaysBar, WaysLegend } from './ways-bar.tsx';
+import { Facts, Loading, Meter, Section, Table } from './widgets.tsx';
+
+const RECENT_RUNS = 20;
+
+const ENFORCEMENT = {
+  enforced: 'Enforced with resctrl',
+  emulated: 'Emulated: the hardware cache is not partitioned',
+  unenforced: 'Not enforced: ways are only counted',
+} as const;
+
+/** The last report of a node that is down would look current, so it is not shown. */
+const usage = (
+  { alive }: Worker,
+  used: number | null | undefined,
+  total: number | null,
+  format: (value: number) => string = String,
+) =>
+  !alive || used == null || total === null ? (
+    '–'
+  ) : (
+    <Meter value={used} of={total}>
+      {format(used)} of {format(total)}
+    </Meter>
+  );
+
+const RESOURCES = {
+  'CPUs reserved': (node: Worker) => usage(node, node.reserved?.cpus, schedulableCpus(node)),
+  'Load average (1 min)': ({ alive, load, cpus }: Worker) =>
+    !alive || load === null || cpus === null ? (
+      '–'
+    ) : (
+      <Meter value={load} of={cpus}>
+        {load.toFixed(1)} on {plural(cpus, 'CPU')}
+      </Meter>
+    ),
+  'Memory used': (node: Worker) =>
+    usage(node, (node.memory_bytes ?? 0) - (node.free_memory_bytes ?? 0), node.memory_bytes, formatBytes),
+};
+
+export function NodesView() {
+  if (cluster.value === null) return <Loading error={null} />;
+  return (
+    <>
+      <h1>Nodes</h1>
+      <QueueNotice />
+      <Table
+        rows={cluster.value.members}
+        keyOf={({ id }) => id}
+        empty="No nodes."
+        columns={{
+          Node: (node) => (
+            <>
+              <a data-row href={addressOf('nodes', node.id)}>
+                {node.name}
+              </a>
+              <NodeTags member={node} />
+            </>
+          ),
+          ...RESOURCES,
+          Runs: (node) => node.runs,
+          Instances: ({ instances = [] }) => instances.length,
+        }}
+      />
+    </>
+  );
+}
+
+/** `wanted` is a peer id or a node name. */
+export function NodeView({ wanted }: { readonly wanted: string }) {
+  if (cluster.value === null) return <Loading error={null} />;
+  const [node, namesake] = cluster.value.members.filter(({ id, name }) => id === wanted || name === wanted);
+  if (node === undefined) return <Loading error={`Node ${wanted} is not a member of this cluster.`} />;
+  if (namesake !== undefined) return <NodesView />;
+  return (
+    <>
+      <p class="back">
+        <a href={addressOf('nodes')}>Nodes</a>
+      </p>
+      <div class="title-row">
+        <h1>
+          {node.name}
+          <NodeTags member={node} />
+        </h1>
+        {mayOperate.value && <NodeActions member={node} />}
+      </div>
+      <Facts
+        facts={[
+          ...Object.entries(RESOURCES).map(([name, render]) => [name, render(node)] as const),
+          ['Memory reserved', usage(node, node.reserved?.memory_bytes, node.memory_bytes, formatBytes)],
+          ['CPU model', node.cpu_model],
+          ['Cache allocation', node.enforcement && ENFORCEMENT[node.enforcement]],
+          ['Profilers', node.profilers.join(', ') || null],
+          ['Labels', node.labels.join(', ') || null],
+          ['Host', node.host],
+          ['Role', node.role],
+          ['Version', node.version],
+          ['Peer id', node.id],
+        ]}
+      />
+      {node.alive && (
+        <Section title="Cache ways" tools={<WaysLegend domains={node.llc} />}>
+          {node.llc.map((domain) => (
+            <WaysBar key={domain.id} domain={domain} many={node.llc.length > 1} />
+          ))}
+        </Section>
+      )}
+      <Section title="Instances">
+        <Table
+          rows={node.instances ?? []}
+          keyOf={({ id }) => id}
+          empty="No instances."
+          columns={{
+            Function: ({ task_id: id }) =>
+              id === null ? 'another tenant' : <a href={addressOf('functions', id)}>{taskLabel(id, id)}</a>,
+            State: ({ state }) => state,
+            Instance: ({ id }) => <code>{id.slice(0, 8)}</code>,
+          }}
+        />
+      </Section>
+      <NodeRuns key={node.id} id={node.id} />
+    </>
+  );
+}
+
+function NodeRuns({ id }: { readonly id: string }) {
+  // A long queue pushes the running runs out of the page's list of recent runs.
+  const query = { state: 'running', search: id } as const;
+  const running =
+    useTold((signal) => fsched.GET('/runs', { params: { query }, signal }), [], POLL_MS).value?.runs ?? [];
+  const recent = runs.value.filter(({ node }) => node === id).slice(0, RECENT_RUNS);
+  const byId = new Map([...running, ...recent].map((run) => [run.run_id, run]));
+  return (
+    <Section title="Current and recent runs">
+      <RunTable runs={[...byId.values()]} empty="No recent runs." />
+    </Section>
+  );
+}

@@ -1,0 +1,56 @@
+/** Explains why runs are queued. */
+import type { Run } from '../../client/index.ts';
+import { cpuUsage } from '../present/cpu-usage.ts';
+import { fsched, told } from './api.ts';
+import { runLabel } from './function-names.ts';
+import { addressOf } from './route.ts';
+import { cluster } from './state.ts';
+import { POLL_MS, useTold } from './use-told.ts';
+
+/** Shows nothing unless a run is queued: one of `among`, or by default any that the caller can see. */
+export function QueueNotice({ among }: { readonly among?: readonly Pick<Run, 'state' | 'task_id'>[] }) {
+  const taskId = among?.find(({ state }) => state === 'queued')?.task_id;
+  const hasQueue = among === undefined ? Boolean(cluster.value?.queued) : taskId !== undefined;
+  return hasQueue ? <Reason taskId={taskId} /> : null;
+}
+
+async function sampleQueue(taskId: string | undefined, signal: AbortSignal) {
+  const call = fsched.GET('/runs', {
+    params: { query: { state: 'queued', task_id: taskId, limit: 50 } },
+    signal,
+  });
+  const { runs } = await told(call);
+  const sample = runs.at(-1);
+  const run =
+    sample &&
+    (await told(fsched.GET('/runs/{run_id}', { params: { path: { run_id: sample.run_id } }, signal })));
+  return { data: { run }, response: (await call).response };
+}
+
+function Reason({ taskId }: { readonly taskId: string | undefined }) {
+  const { value } = useTold((signal) => sampleQueue(taskId, signal), [taskId], POLL_MS);
+  if (value?.run === undefined) return null;
+  const { run } = value;
+  const cpus = cpuUsage(cluster.value?.members ?? []);
+  return (
+    <div class="mend notice" role="note" aria-label="Queue">
+      <p>
+        <strong>Runs are queued.</strong>{' '}
+        {cpus?.isFull && (
+          <>
+            The CPUs are full:{' '}
+            <a href={addressOf('nodes')}>
+              {cpus.reserved} of {cpus.total} are reserved
+            </a>
+            . Add a node, or lower <code>--cpus</code> for functions that mostly wait.
+          </>
+        )}
+      </p>
+      {run.waits !== null && (
+        <p class="soft">
+          Reason for <a href={addressOf('runs', run.run_id)}>a run of {runLabel(run)}</a>: {run.waits.why}
+        </p>
+      )}
+    </div>
+  );
+}
