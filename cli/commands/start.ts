@@ -1,4 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
 import { type Command, Option } from 'commander';
 import { type Environment, type NodeConfig, readHost } from '../../node/config/config.ts';
 import { ConfigError, loadConfig, unknownVariables } from '../../node/config/load.ts';
@@ -142,10 +141,6 @@ async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>
 
 /** The daemon is most of the program, so only this command loads it. */
 async function launchDaemon(config: NodeConfig, environment: Environment): Promise<Launched> {
-  // With another flag V8 compiles Node's own modules instead of taking them compiled; most of them come with this one.
-  await import('node:http');
-  // The young generation stays small: a daemon that mostly waits gains nothing from the 12 MiB that it would grow by.
-  setFlagsFromString('--semi-space-growth-factor=1');
   const [{ default: pino }, { startDaemon }] = await Promise.all([
     import('pino'),
     import('../../node/daemon/daemon.ts'),

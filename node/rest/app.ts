@@ -161,15 +161,10 @@ function admission(app: App, context: AppContext, lambda: LambdaApi): Admission 
       context.metrics.observeRequest(request.method, route, status, seconds);
       const line = {
         method: request.method,
-        // Computed only where the line is written.
-        get url() {
-          return loggable(request.url);
-        },
+        url: loggable(request.url),
         status,
         seconds,
-        get trace_id() {
-          return traceIdOfRequest(request);
-        },
+        trace_id: traceIdOfRequest(request),
       };
       context.logger.debug(line, 'request');
     });

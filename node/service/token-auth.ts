@@ -4,6 +4,7 @@
  */
 
 import { timingSafeEqual } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { secretOfAccessKey, tokenIdOfAccessKey } from '../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { NodeId } from '../../protocols/schema/fields.ts';
@@ -48,6 +49,11 @@ interface Shown {
 export class TokenAuthenticator {
   readonly #options: TokenAuthenticatorOptions;
   readonly #deps: TokenAuthenticatorDependencies;
+  /** Token ids by digest, which saves a hash per request. */
+  readonly #ids = new LRUCache<string, string, string>({
+    max: 1024,
+    memoMethod: (_digest, _old, { context }) => tokenId(context),
+  });
   /** Derived from the members; more than one where an operator gave the same token to several nodes. */
   #owners: Map<string, readonly Member[]> | null = null;
   /** Those whose token isn't known yet: each looks again when one may have become known. */
@@ -68,7 +74,8 @@ export class TokenAuthenticator {
   }
 
   bearer: RestBackend['bearer'] = async (token, mayWait) => {
-    const shown = { id: tokenId(token), sha256: apiTokenHash(token) };
+    const sha256 = apiTokenHash(token);
+    const shown = { id: this.#ids.memo(sha256, { context: token }), sha256 };
     return this.#decide(() => this.#lookUp(shown), mayWait);
   };
 

@@ -16,4 +16,4 @@ export const joinCredential = (token: string): TokenCredential => ({
 });
 /** The public key that goes with it: members check the bearer's signature by it, and can't make one. */
 export const joinKey = (token: string): Uint8Array => publicKeyOf(joinCredential(token).seed);
-export const apiTokenHash = (token: string): string => sha256('fsched api token', token).toString('hex');
+export const apiTokenHash = (token: string): string => hash('sha256', `fsched api token\0${token}`);
