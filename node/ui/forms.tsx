@@ -121,13 +121,11 @@ export function RunForm({ task, size }: TaskFormProps) {
 export function BenchmarkForm({ task, size }: TaskFormProps) {
   const isHandler = task.deployment?.handler != null;
   const measure = async (form: FormData, signal: AbortSignal): Promise<string> => {
-    const body: BenchmarkRequest = isHandler
-      ? { task_id: task.task_id }
-      : {
-          task_id: task.task_id,
-          command: String(form.get('command') ?? task.command),
-          input_size: Number(form.get('size')),
-        };
+    const body: BenchmarkRequest = {
+      task_id: task.task_id,
+      ...(!isHandler && { command: String(form.get('command') ?? task.command) }),
+      ...(form.has('size') && { input_size: Number(form.get('size')) }),
+    };
     const json = JSON.stringify(body);
     // The event is inserted as text, so that large integers keep their digits.
     const text = isHandler ? `{"parameters":${readEvent(form) ?? '{}'},${json.slice(1)}` : json;
@@ -148,14 +146,13 @@ export function BenchmarkForm({ task, size }: TaskFormProps) {
       act={measure}
     >
       <p class="soft wide">A benchmark executes the function several times, including its side effects.</p>
-      {isHandler ? (
+      {isHandler && (
         <label class="wide">
           Typical event (JSON)
           <textarea name="event" rows={2} placeholder="{}" spellcheck={false} />
         </label>
-      ) : (
-        <SizeField size={size} />
       )}
+      {(!isHandler || task.settings?.size_from === undefined) && <SizeField size={size} />}
       {!isHandler && task.command === null && (
         <label>
           Command

@@ -1,10 +1,11 @@
 /** Explains why runs are queued. */
+import { useRef } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
-import { cpuUsage } from '../present/cpu-usage.ts';
+import { type CpuUsage, cpuUsage } from '../present/cpu-usage.ts';
 import { fsched, told } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { addressOf } from './route.ts';
-import { cluster } from './state.ts';
+import { cluster, now } from './state.ts';
 import { POLL_MS, useTold } from './use-told.ts';
 
 /** Shows nothing unless a run is queued: one of `among`, or by default any that the caller can see. */
@@ -27,16 +28,26 @@ async function sampleQueue(taskId: string | undefined, signal: AbortSignal) {
   return { data: { run }, response: (await call).response };
 }
 
+/** A CPU is briefly free between two runs, which must not make the hint flicker. */
+const LINGER_MS = 4_000;
+
+function useFullCpus(): CpuUsage | null {
+  const last = useRef<{ readonly cpus: CpuUsage; readonly atMs: number } | null>(null);
+  const cpus = cpuUsage(cluster.value?.members ?? []);
+  if (cpus?.isFull) last.current = { cpus, atMs: now.value };
+  return last.current !== null && now.value - last.current.atMs < LINGER_MS ? last.current.cpus : null;
+}
+
 function Reason({ taskId }: { readonly taskId: string | undefined }) {
   const { value } = useTold((signal) => sampleQueue(taskId, signal), [taskId], POLL_MS);
+  const cpus = useFullCpus();
   if (value?.run === undefined) return null;
   const { run } = value;
-  const cpus = cpuUsage(cluster.value?.members ?? []);
   return (
     <div class="mend notice" role="note" aria-label="Queue">
       <p>
         <strong>Runs are queued.</strong>{' '}
-        {cpus?.isFull && (
+        {cpus !== null && (
           <>
             The CPUs are full:{' '}
             <a href={addressOf('nodes')}>
