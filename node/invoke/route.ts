@@ -1,4 +1,5 @@
 /** The calls of one function version that entered at this node: a bounded queue in front of its instances. */
+
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { FunctionLoad, Shortage } from '../../protocols/schema/instance.ts';
 import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
@@ -8,6 +9,7 @@ import type { Clock } from '../lib/ports.ts';
 import type { Tables } from '../state/tables.ts';
 import { Balancer, type Target } from './balancer.ts';
 import { MAX_QUEUED_BYTES, type Policy, policyOf } from './policy.ts';
+import { ReplyBatch } from './reply-batch.ts';
 
 export const QUEUE_TIMEOUT_MS = 30_000;
 /** A node that restarts is back within this time, so a shorter lack of nodes fails no call. */
@@ -42,6 +44,7 @@ export class Route {
   readonly #task: Task;
   readonly #deps: RouteDependencies;
   readonly #balancer: Balancer;
+  readonly #replies: ReplyBatch;
   #policy: Policy;
   #queue: Queued[] = [];
   #queuedBytes = 0;
@@ -54,6 +57,7 @@ export class Route {
   constructor(task: Task, dependencies: RouteDependencies) {
     this.#task = task;
     this.#deps = dependencies;
+    this.#replies = new ReplyBatch(dependencies.clock);
     this.#balancer = new Balancer(dependencies.self);
     this.#policy = policyOf(dependencies.tables, task);
     this.follow();
@@ -163,7 +167,11 @@ export class Route {
     this.#balancer.release(target, result, nowMs);
     this.#lastRefusal = result.type === 'not-started' ? result.message : undefined;
     // Only a call that has certainly not started is ever sent again.
-    if (result.type !== 'not-started') queued.resolve(succeed(result));
+    if (result.type !== 'not-started')
+      this.#replies.add(
+        () => queued.resolve(succeed(result)),
+        this.#queue.length > 0 || target.calls > Math.max(1, target.slots),
+      );
     else if (nowMs - queued.sinceMs > QUEUE_TIMEOUT_MS)
       queued.resolve(
         fail(this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`)),

@@ -12,6 +12,7 @@ import { type Endpoint, wrk } from './wrk.ts';
 
 const ROUNDS = 3;
 const SECONDS = 2;
+const WARM_UP_SECONDS = 6;
 const COLD_STARTS = 11;
 
 const instancesOf = async (node: DaemonProcess) => (await node.get('/functions/double/stats')).json.instances;
@@ -19,7 +20,7 @@ const instancesOf = async (node: DaemonProcess) => (await node.get('/functions/d
 /** Medians over interleaved rounds, after a warm-up. */
 async function compare(systems: Record<string, Endpoint>): Promise<void> {
   const samples = [];
-  for (const endpoint of Object.values(systems)) await wrk(endpoint, 16, SECONDS);
+  for (const endpoint of Object.values(systems)) await wrk(endpoint, 16, WARM_UP_SECONDS);
   for (let round = 0; round < ROUNDS; round++)
     for (const [system, endpoint] of Object.entries(systems))
       samples.push({ system, one: await wrk(endpoint, 1, SECONDS), many: await wrk(endpoint, 16, SECONDS) });

@@ -3,11 +3,13 @@
  *
  *     npm run bench:invoke -- [warm] [hop] [cold] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  */
+
 import assert from 'node:assert/strict';
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
 import { findProgram } from '../peers/tools.ts';
 import { cold, hop, soak, warm } from './direct.ts';
+import { benchDurable } from './durable.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -17,6 +19,7 @@ const parts: Record<string, () => Promise<unknown>> = {
   warm,
   hop,
   cold,
+  durable: () => benchDurable({ baseline: values.baseline }),
   soak: () => soak(Number(values.calls)),
 };
 assert.ok(findProgram('wrk'), 'wrk is not installed');

@@ -4,11 +4,13 @@ import { CallStats, summarize } from '../../../node/invoke/call-stats.ts';
 import { FunctionLogs } from '../../../node/invoke/function-logs.ts';
 import { LEASE_MS } from '../../../node/invoke/invocations.ts';
 import { MAX_QUEUED_CALLS } from '../../../node/invoke/policy.ts';
+import { ReplyBatch } from '../../../node/invoke/reply-batch.ts';
 import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';
 import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import { NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
@@ -87,4 +89,15 @@ test('percentiles over several intervals are within 5 %', () => {
   const { errors, p50Ms, p99Ms } = summarize(stats.read(keyOfFunction(f), 100_000));
   assert.ok(errors === 1000 && Math.abs(Number(p50Ms) - 500) < 25 && Math.abs(Number(p99Ms) - 990) < 50);
   assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000), []);
+});
+
+test('a reply waits only during a backlog, and for at most 2 ms', () => {
+  const clock = new FakeClock();
+  const batch = new ReplyBatch(clock);
+  const sent: number[] = [];
+  for (const [id, isBacklogged] of [true, false, true].entries())
+    batch.add(() => sent.push(id), isBacklogged);
+  assert.deepEqual(sent, [0, 1]);
+  clock.advance(2);
+  assert.deepEqual(sent, [0, 1, 2]);
 });

@@ -1,0 +1,30 @@
+/**
+ * Under load, delivers results in batches. Alternating between HTTP and the handlers' pipes for every call costs a context
+ * switch and cold CPU caches each time. A call is delayed only while others queue, and for at most MAX_DELAY_MS.
+ */
+import type { Cancel, Clock } from '../lib/ports.ts';
+
+const MAX_DELAY_MS = 2;
+
+export class ReplyBatch {
+  readonly #clock: Pick<Clock, 'after'>;
+  readonly #replies: (() => void)[] = [];
+  #cancel: Cancel | null = null;
+
+  constructor(clock: Pick<Clock, 'after'>) {
+    this.#clock = clock;
+  }
+
+  /** @param isBacklogged whether the instances have enough queued calls to stay busy meanwhile */
+  add(reply: () => void, isBacklogged: boolean): void {
+    this.#replies.push(reply);
+    if (isBacklogged) this.#cancel ??= this.#clock.after(MAX_DELAY_MS, () => this.#flush());
+    else this.#flush();
+  }
+
+  #flush(): void {
+    this.#cancel?.();
+    this.#cancel = null;
+    for (const reply of this.#replies.splice(0)) reply();
+  }
+}
