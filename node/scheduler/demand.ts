@@ -1,4 +1,5 @@
 /** What the scheduler places: a request for CPUs, memory and cache ways, made for a run or an instance. */
+import type { CacheGeometry } from '../../predictor/types.ts';
 import type { BuildStep } from '../../protocols/schema/function.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { RunOptions } from '../../protocols/schema/run-options.ts';
@@ -6,12 +7,20 @@ import type { Measure } from '../../protocols/schema/task.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { CpuDemand } from '../state/cpus.ts';
 
+export interface WayRange {
+  readonly wanted: number;
+  /** Enough when ways are scarce. */
+  readonly least: number;
+}
+
 /** The part of a demand that the offer index reads. */
 export interface WayDemand extends CpuDemand {
   /** Ways wanted. A smaller domain grants all of its ways. */
   readonly ways: number;
   /** How `ways` was chosen. When ways are scarce, `choice.needed` is enough. */
   readonly choice?: RunChoice | null;
+  /** Replaces `ways` and `choice.needed` for a given cache; see `sizing.ts`. */
+  readonly waysFor?: (cache: CacheGeometry) => WayRange;
   /** False if it gains nothing from cache and belongs in the shared pool. */
   readonly sensitive: boolean;
   /** Best effort: it shares its ways when there are too few for all. */
@@ -20,6 +29,10 @@ export interface WayDemand extends CpuDemand {
   /** Some profilers need a domain to themselves. */
   readonly measure: Measure | null;
 }
+
+/** Whether it can start without ways of its own. */
+export const isBestEffort = ({ yields, sensitive }: Pick<WayDemand, 'yields' | 'sensitive'>): boolean =>
+  yields === true || !sensitive;
 
 interface History {
   /** Nodes on which it was already tried. */

@@ -7,7 +7,7 @@ import type { Step } from './plan.ts';
 /** The codes that come from the planner rather than from a plugin. */
 export const PLANNER_REASONS = {
   fit: 'had room for it',
-  overcommit: 'had too few ways free, but more gets done there by sharing than if it waited',
+  overcommit: 'had too few ways free, so best-effort runs share them',
   'fewer-ways': 'had fewer ways free than help it',
   'looser-fit': 'had more ways free, which are left for larger runs',
   tie: 'had room as well',
@@ -31,14 +31,15 @@ export function explain(step: Step, nameOf: (node: NodeId) => string): Explanati
 
 /** The code of the first rule that leaves none of a node's domains. */
 function reasonAgainst(domains: readonly DomainOffer[], step: Step): string {
-  const { spec: demand } = step.run;
+  const { demand } = step;
   const chosen = step.offers.at(step.placement);
   let left = domains;
   const none = (accepts: (domain: DomainOffer) => boolean): boolean => {
     left = left.filter(accepts);
     return left.length === 0;
   };
-  for (const { plugin, test } of step.filters) if (none(test)) return plugin.code;
+  for (const { plugin, test } of step.filters)
+    if (!(step.isOvercommitted && plugin.kind === 'ways') && none(test)) return plugin.code;
   for (const { plugin, test } of step.scores)
     if (none((domain) => test(domain) <= test(chosen))) return plugin.code;
   if (none((domain) => isFit(domain, demand))) return 'fewer-ways';

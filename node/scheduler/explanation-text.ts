@@ -6,7 +6,7 @@ import type { NodeId } from '../consensus/types.ts';
 import { formatBytes, plural } from '../lib/format.ts';
 import { reservedCpus } from '../state/cpus.ts';
 import { isAlone } from '../state/lent-ways.ts';
-import { type DomainOffer, leastWays, waysOn } from './capacity/offers.ts';
+import { type DomainOffer, rangeOn, waysOn } from './capacity/offers.ts';
 import type { ResourceReservations } from './capacity/resources.ts';
 import type { Demand } from './demand.ts';
 import { PLANNER_REASONS } from './explain.ts';
@@ -50,7 +50,7 @@ export function describeWait(
     return `no node ${which} takes runs now${rich}`;
   }
   const { node, domain, freeWays } = nearest;
-  const least = waysOn(nearest, leastWays(demand));
+  const least = waysOn(nearest, rangeOn(nearest, demand).least);
   const wish = isAlone(demand)
     ? 'has the domain for itself'
     : `needs ${least} ways and ${formatNeeds({ ...needs, cpus: reservedCpus(demand) })}`;

@@ -5,6 +5,7 @@ import type { Run } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import type { Tables } from '../state/tables.ts';
+import { ContentionTracker } from './filters/contention.ts';
 import { NodeFitness } from './filters/platform.ts';
 import { RuntimeFilter } from './filters/runtime.ts';
 import { SlowNodes } from './scores/slow-nodes.ts';
@@ -19,6 +20,7 @@ export class NodeHealth {
   readonly platforms: NodeFitness;
   readonly runtimes: RuntimeFilter;
   readonly slow: SlowNodes;
+  readonly contention: ContentionTracker;
   readonly #logger: Logger;
 
   /** @param interpreters the programs that nodes report as missing */
@@ -26,6 +28,7 @@ export class NodeHealth {
     this.platforms = new NodeFitness(dependencies);
     this.runtimes = new RuntimeFilter(interpreters, dependencies.clock);
     this.slow = new SlowNodes(dependencies);
+    this.contention = new ContentionTracker(dependencies.clock);
     this.#logger = dependencies.logger;
   }
 
@@ -50,6 +53,7 @@ export class NodeHealth {
     if (command.type === 'run-finish' && command.state === 'succeeded') {
       this.runtimes.ran(run, node);
       this.slow.ran(run, node);
+      this.contention.ran(run, node);
     }
   }
 }

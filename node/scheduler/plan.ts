@@ -2,11 +2,12 @@
 import type { Placement } from '../state/lent-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import { keyOf } from './capacity/offers.ts';
-import { demandOf, type Queued } from './demand.ts';
+import { type Demand, demandOf, type Queued } from './demand.ts';
+import { overcommit } from './overcommit.ts';
 import { select } from './select.ts';
 import {
   type Check,
-  isSoft,
+  isSelective,
   passing,
   passingExceptWays,
   type Ranking,
@@ -28,6 +29,7 @@ export interface Step<T extends Queued = Queued> {
   readonly run: T;
   readonly placement: Placement;
   /** The inputs of the decision, for its explanation. */
+  readonly demand: Demand;
   readonly offers: Offers;
   readonly filters: readonly Check[];
   readonly scores: readonly Ranking[];
@@ -58,19 +60,21 @@ export function* planQueue<T extends Queued>(
       const next: IteratorResult<T> = entries.next(verdict);
       if (next.done) return;
       const run = next.value;
-      const demand = demandOf(run);
+      const demand = stack.sized(demandOf(run));
       const strict = stack.filters(demand, kept);
       const filters = relax(strict, offers);
       const scores = stack.scores(demand);
-      const placement = select(demand, offers, passingExceptWays(filters), scores);
+      const accepts = passingExceptWays(filters);
+      const fit = select(demand, offers, accepts, scores);
+      const placement = fit ?? overcommit(demand, offers, accepts, scores);
       if (placement !== null) {
         offers.lend(demand, placement);
         verdict = false;
-        yield { run, placement, offers, filters, scores, isOvercommitted: false };
+        yield { run, placement, demand, offers, filters, scores, isOvercommitted: fit === null };
         continue;
       }
       // Another demand may accept the nodes that this one avoids.
-      verdict = !filters.some(isSoft) || (softKey(demand, strict) ?? false);
+      verdict = !filters.some(isSelective) || (softKey(demand, strict) ?? false);
       if (demand.createdAtMs > starvingBeforeMs) continue;
       if (demand.pinnedTo === null && kept.size >= mostKept) continue;
       const nearest = offers.nearest(demand, passing(filters, 'static', 'soft', 'gate'));

@@ -3,12 +3,15 @@
  * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
  */
 import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
+import { contention } from './filters/contention.ts';
 import { cpuCount, freeCpus, freeMemory, memorySize } from './filters/cpu-memory.ts';
+import { enforcement, freeClosids, tenantWayLimit } from './filters/guarantees.ts';
 import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
 import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
 import { affinity } from './scores/affinity.ts';
 import { bandwidth } from './scores/bandwidth.ts';
+import { idleCores } from './scores/idle-cores.ts';
 import { slowNodes } from './scores/slow-nodes.ts';
 import { spread } from './scores/spread.ts';
 import type { Filter, Score } from './types.ts';
@@ -25,15 +28,20 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   alreadyTried,
   startFailures,
   poisonRuns,
+  enforcement,
 
   freeCpus,
   freeMemory,
   freeWays,
+  freeClosids,
+  tenantWayLimit,
+  contention,
   starvation,
   dispatchCredit,
 
   slowNodes,
   affinity,
+  idleCores,
   spread,
   bandwidth,
 ];

@@ -24,7 +24,7 @@ export const POLICIES = {
   fsched: (spec) => spec,
   'first-come': ({ tenant: _tenant, priority: _priority, ...spec }) => spec,
   'least-ways': (spec) => ({ ...spec, ways: leastWays(spec) }),
-  'whole-cache': (spec) => ({ ...spec, ways: MAX_WAYS, choice: null }),
+  'whole-cache': ({ yields: _yields, ...spec }) => ({ ...spec, ways: MAX_WAYS, choice: null }),
 } as const satisfies Record<string, (spec: RunSpec) => RunSpec>;
 export type Policy = keyof typeof POLICIES;
 
@@ -126,6 +126,6 @@ export function replay(
     tenantWaitsMs,
     unplaced: past.length - waitsMs.length,
     lastsMs,
-    waysInUse: lastsMs === 0 || allWays === 0 ? 0 : wayMs / (lastsMs * allWays),
+    waysInUse: lastsMs === 0 || allWays === 0 ? 0 : Math.min(1, wayMs / (lastsMs * allWays)),
   };
 }

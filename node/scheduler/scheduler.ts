@@ -1,16 +1,17 @@
 /** Answers every placement question from the one plugin list. It does no I/O: callers commit what it decides. */
 import type { Explanation } from '../../protocols/schema/explanation.ts';
+import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Placement } from '../state/lent-ways.ts';
-import { waysOn } from './capacity/offers.ts';
+import { rangeOn, waysOn } from './capacity/offers.ts';
 import { ResourceReservations } from './capacity/resources.ts';
 import type { Demand, Queued } from './demand.ts';
 import { explain } from './explain.ts';
 import { describeWait } from './explanation-text.ts';
-import { Overcommit } from './overcommit.ts';
 import { planQueue, type Queue, type Step } from './plan.ts';
+import { placedChoice } from './sizing.ts';
 import { passing, relax, Stack } from './stack.ts';
-import type { ClusterView, Kept, Reserver } from './types.ts';
+import type { ClusterView, Reserver } from './types.ts';
 
 const STARVATION_MS = 10_000;
 
@@ -24,7 +25,6 @@ export class Scheduler implements Reserver {
   readonly #cluster: ClusterView;
   readonly #resources: ResourceReservations;
   readonly #stack: Stack;
-  readonly #overcommit: Overcommit;
   readonly #nameOf = (node: NodeId): string => this.#cluster.nameOf?.(node) ?? node;
 
   constructor({ starvationMs = STARVATION_MS }: SchedulerOptions, cluster: ClusterView) {
@@ -32,18 +32,15 @@ export class Scheduler implements Reserver {
     this.#cluster = cluster;
     this.#resources = new ResourceReservations(cluster);
     this.#stack = new Stack({ ...cluster, resources: this.#resources });
-    this.#overcommit = new Overcommit({ ...cluster, stack: this.#stack });
   }
 
   reserve(demand: Demand, placement: Placement): void {
     this.#resources.reserve(demand, placement);
-    this.#overcommit.reserve(demand, placement);
     for (const reserver of this.#stack.reservers) reserver.reserve(demand, placement);
   }
 
   unreserve(id: string): void {
     this.#resources.unreserve(id);
-    this.#overcommit.unreserve(id);
     for (const reserver of this.#stack.reservers) reserver.unreserve(id);
   }
 
@@ -53,9 +50,9 @@ export class Scheduler implements Reserver {
     return planQueue(queue, offers(), this.#stack, kept, clock.nowMs() - this.#starvationMs);
   }
 
-  /** Yields entries that should start although ways are short. Reserve each step and update the offers before the next. */
-  overcommit<T extends Queued>(queue: Queue<T>, kept: Kept = new Set()): Generator<Step<T>, void> {
-    return this.#overcommit.plan(queue, kept);
+  /** The choice of ways for the cache that a step got; null if the one made at submission will do. */
+  choiceOf({ demand, offers, placement }: Step): RunChoice | null {
+    return demand.choice ? placedChoice(demand, offers.at(placement), placement.ways, this.#cluster) : null;
   }
 
   /** Call this before reserving the step. */
@@ -64,13 +61,16 @@ export class Scheduler implements Reserver {
   }
 
   /** Why a demand has no place, and whether it will have one once other work has finished. */
-  whyNot(demand: Demand): { readonly why: string; readonly hasChance: boolean } {
+  whyNot(unsized: Demand): { readonly why: string; readonly hasChance: boolean } {
+    const demand = this.#stack.sized(unsized);
     const offers = this.#cluster.offers();
-    const nearest = offers.nearest(
-      demand,
-      passing(relax(this.#stack.filters(demand), offers), 'static', 'soft'),
+    const filters = relax(this.#stack.filters(demand), offers);
+    const nearest = offers.nearest(demand, passing(filters, 'static', 'soft'));
+    const more = filters.flatMap(({ plugin, test }) =>
+      plugin.waitText && nearest && !test(nearest) ? plugin.waitText : [],
     );
-    return { why: describeWait(demand, nearest, this.#nameOf, this.#resources), hasChance: nearest !== null };
+    const why = [describeWait(demand, nearest, this.#nameOf, this.#resources), ...more].join('; ');
+    return { why, hasChance: nearest !== null };
   }
 
   /** The emptiest domain that could hold the demand if nothing else ran there. Soft filters are never relaxed here. */
@@ -79,7 +79,13 @@ export class Scheduler implements Reserver {
     const found = this.#cluster
       .offers()
       .nearest(demand, (domain) => !except?.has(domain.node) && accepts(domain));
-    return found && { node: found.node, domain: found.domain, ways: waysOn(found, demand.ways) };
+    return (
+      found && {
+        node: found.node,
+        domain: found.domain,
+        ways: waysOn(found, rangeOn(found, this.#stack.sized(demand)).wanted),
+      }
+    );
   }
 
   /** Whether some other node passes the static filters. */
@@ -92,7 +98,9 @@ export class Scheduler implements Reserver {
   fitsOther(demand: Demand, except: ReadonlySet<NodeId>): boolean {
     const accepts = this.#stack.static(demand);
     return (
-      this.#cluster.offers().place(demand, (domain) => !except.has(domain.node) && accepts(domain)) !== null
+      this.#cluster
+        .offers()
+        .place(this.#stack.sized(demand), (domain) => !except.has(domain.node) && accepts(domain)) !== null
     );
   }
 }

@@ -36,13 +36,13 @@ export function select(
   return best === null ? placement : offers.place({ ...demand, pinnedTo: best });
 }
 
-const costsOn = (domain: DomainOffer, scores: readonly Ranking[]): number[] =>
+export const costsOn = (domain: DomainOffer, scores: readonly Ranking[]): number[] =>
   scores.map(({ test }) => test(domain));
 
 const isIdeal = (costs: readonly number[]): boolean => costs.every((cost) => cost === 0);
 
 /** Lexicographic. Negative if the domain costs less than `costs`. */
-function compare(domain: DomainOffer, scores: readonly Ranking[], costs: readonly number[]): number {
+export function compare(domain: DomainOffer, scores: readonly Ranking[], costs: readonly number[]): number {
   for (const [at, { test }] of scores.entries()) {
     const difference = test(domain) - (costs[at] ?? 0);
     if (difference !== 0) return difference;

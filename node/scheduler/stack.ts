@@ -2,6 +2,7 @@
 import type { Offers } from './capacity/offer-index.ts';
 import type { Demand } from './demand.ts';
 import { PLUGINS } from './plugins.ts';
+import { sized } from './sizing.ts';
 import type { Accepts, Cost, Filter, Kept, PluginContext, PluginInstance, Reserver, Score } from './types.ts';
 
 export interface Check {
@@ -20,17 +21,27 @@ const NOTHING_KEPT: Kept = new Set();
 const isScore = (plugin: Filter | Score): plugin is Score =>
   plugin.kind === 'exact' || plugin.kind === 'sampled';
 const FILTERS = PLUGINS.filter((plugin): plugin is Filter => !isScore(plugin));
-const KEYS = FILTERS.flatMap(({ kind, key }) => (kind === 'soft' ? [] : (key ?? [])));
+const KEYS = FILTERS.flatMap(({ kind, key, isSelective }) =>
+  kind === 'soft' || isSelective ? [] : (key ?? []),
+);
 
 export class Stack {
   readonly reservers: readonly Reserver[];
   readonly #filters: readonly Created<Filter, Accepts>[];
   readonly #scores: readonly Created<Score, Cost>[];
 
+  readonly #context: PluginContext;
+
   constructor(context: PluginContext) {
+    this.#context = context;
     this.#filters = FILTERS.flatMap((plugin) => created(plugin, plugin.create(context)));
     this.#scores = PLUGINS.filter(isScore).flatMap((plugin) => created(plugin, plugin.create(context)));
     this.reservers = [...this.#filters, ...this.#scores].flatMap(({ reserver }) => reserver ?? []);
+  }
+
+  /** Prepares a demand's ways for each cache. Filters, scores and the offer index take the result. */
+  sized(demand: Demand): Demand {
+    return sized(demand, this.#context);
   }
 
   /** The filters that apply to a demand, including every soft one. */
@@ -79,7 +90,9 @@ export const passingExceptWays =
     return true;
   };
 
-export const isSoft = ({ plugin }: Check): boolean => plugin.kind === 'soft';
+export const isSelective = ({ plugin }: Check): boolean =>
+  plugin.kind === 'soft' || plugin.isSelective === true;
+const isSoft = ({ plugin }: Check): boolean => plugin.kind === 'soft';
 
 /** Drops, in list order, each soft filter that would leave the demand without a feasible domain. */
 export function relax(checks: readonly Check[], offers: Offers): readonly Check[] {
@@ -104,6 +117,6 @@ export function constraintKey(demand: Demand): string | null {
 
 /** Equal for demands that the soft filters treat alike. Null if this demand is like no other. */
 export function softKey(demand: Demand, checks: readonly Check[]): string | null {
-  const keys = new Set(checks.filter(isSoft).map(({ plugin }) => plugin.key?.(demand)));
+  const keys = new Set(checks.filter(isSelective).map(({ plugin }) => plugin.key?.(demand)));
   return keys.has(undefined) ? null : JSON.stringify([...keys]);
 }

@@ -23,9 +23,11 @@ export interface ClusterView {
   readonly profiles?: (taskId: string) => readonly Profile[];
   /** The predicted curve of a demand on a cache; null if there is none. */
   readonly expected?: (demand: Demand, cache: CacheGeometry) => Known | null;
+  /** The way limit of a demand's tenant, and how much of it is unused; null without a limit. */
+  readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
   readonly credit?: (id: NodeId) => number;
-  readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow'>;
+  readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
   readonly poison?: Pick<PoisonRunDetector, 'keptFrom'>;
 }
 
@@ -75,6 +77,10 @@ export interface Filter extends Plugin<Accepts> {
    * When a demand fits nowhere, the queue skips those with equal keys. A soft filter without a key prevents that.
    */
   readonly key?: (demand: Demand) => unknown;
+  /** It applies to few demands, which only `prepare` identifies, so the queue uses its key as that of a soft filter. */
+  readonly isSelective?: true;
+  /** Added to a waiting demand's explanation if this filter rejects the domain where it would fit soonest. */
+  readonly waitText?: string;
 }
 
 export interface Score extends Plugin<Cost> {

@@ -88,6 +88,8 @@ export const Dispatch = Type.Object({
   bandwidthBytesPerSecond: Type.Optional(amount()),
   /** Expected with 1, 2, … ways, relative to the whole cache; absent: more than it is lent would not help. */
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
+  /** It needs a partition of its own: the node refuses it rather than putting it in the pool. */
+  exclusive: Type.Optional(Type.Boolean()),
   /** It leaves its ways to others when there are too few for all. Absent: they are its own. */
   yields: Type.Optional(
     Type.Object({

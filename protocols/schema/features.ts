@@ -24,6 +24,7 @@ export const FEATURES = {
   runOptions: { level: 3, title: 'run options on schedules' },
   triggers: { level: 3, title: 'queue triggers' },
   lambda: { level: 3, title: 'AWS access keys, Lambda bootstraps and function URLs' },
+  cachePlacement: { level: 3, title: 'shared best-effort partitions and way choices per placement' },
   reasonCodes: { level: 3, title: 'placement reason codes' },
 } as const;
 export type Feature = keyof typeof FEATURES;

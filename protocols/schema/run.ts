@@ -233,23 +233,6 @@ export const produced = {
 export const RunResult = Type.Object({ ...executed, ...produced, stdout: Output, stderr: Output });
 export type RunResult = Value<typeof RunResult>;
 
-export const Assignment = Type.Object({
-  /** Runs in one lane execute one at a time and share one reservation. Needs the feature `pipelining`. */
-  lane: Type.Optional(RunId),
-  node: NodeId,
-  domain: DomainId,
-  ways: Ways,
-  term: Term,
-  attempt: Attempt,
-  atMs: moment(),
-  /** Why this node was chosen. Needs the feature `reasonCodes`. */
-  explanation: Type.Optional(Explanation),
-  /** The same as text, written only without that feature. */
-  reason: Type.Optional(sentence()),
-});
-/** Where a run is placed. `term` and `attempt` fence it. */
-export type Assignment = Value<typeof Assignment>;
-
 export const RunChoice = Type.Object(
   {
     needed: whole({
@@ -261,14 +244,36 @@ export const RunChoice = Type.Object(
       description: 'Ways wanted: more than needed while they are free and help.',
     }),
     expectedSlowdown: amount({ description: 'Expected with these ways, relative to the whole cache.' }),
-    atMost: amount({ description: 'The slowdown is surely at most this.' }),
+    atMost: amount({
+      description:
+        'The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true.',
+    }),
     maxSlowdown: Type.Number({ minimum: 1, maximum: 100, description: 'What the request allowed.' }),
     model: name(64),
     modelVersion: nullable(whole({ description: 'Null for a method without weights.' })),
   },
-  { description: 'Why it got so many ways. Null for benchmarks and in mode INOP.' },
+  { description: 'Why it got so many ways. Null for benchmarks and for functions without a cache curve.' },
 );
 export type RunChoice = Value<typeof RunChoice>;
+
+export const Assignment = Type.Object({
+  /** Runs in one lane execute one at a time and share one reservation. Needs the feature `pipelining`. */
+  lane: Type.Optional(RunId),
+  node: NodeId,
+  domain: DomainId,
+  ways: Ways,
+  /** Replaces `spec.choice`, which may be for another cache. Needs the feature `cachePlacement`. */
+  choice: Type.Optional(RunChoice),
+  term: Term,
+  attempt: Attempt,
+  atMs: moment(),
+  /** Why this node was chosen. Needs the feature `reasonCodes`. */
+  explanation: Type.Optional(Explanation),
+  /** The same as text, written only without that feature. */
+  reason: Type.Optional(sentence()),
+});
+/** Where a run is placed. `term` and `attempt` fence it. */
+export type Assignment = Value<typeof Assignment>;
 
 /** Ids of all that have to be over first. */
 export const runsBefore = (after: RunOptions['after']): readonly string[] =>

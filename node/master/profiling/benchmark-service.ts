@@ -277,8 +277,11 @@ export class BenchmarkService {
     if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
       return fail({ kind: 'request', ...GONE });
     const limitMs = this.#timeLimitMs(course, measure);
+    // Reserving ways that nothing enforces would only keep other runs waiting.
+    const isTimingOnly = course.profiler === 'wallclock' && domain.isEnforced !== true;
     const admitted = await this.#deps.runs.measure(request, {
-      ways: simulates ? 1 : (measure?.ways ?? domain.ways),
+      ways: simulates || isTimingOnly ? 1 : (measure?.ways ?? domain.ways),
+      ...(isTimingOnly && { yields: true }),
       measure,
       pinnedTo: { node: domain.node, domain: domain.domain },
       timeLimitMs: measure?.warmCalls ? limitMs + Math.max(limitMs, REPEAT_MS) : limitMs,

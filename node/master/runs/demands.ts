@@ -86,8 +86,7 @@ export class Demands {
     const { scheduler, shares, limits, kept, changed } = this.#deps;
     if ((shares.obstacle(demand) ?? limits.obstacle(demand)) !== null) return null;
     const queue = [{ spec: demand }];
-    let [step] = scheduler.plan(queue, new Set(kept));
-    if (step === undefined) [step] = scheduler.overcommit(queue, kept);
+    const [step] = scheduler.plan(queue, new Set(kept));
     if (step === undefined) return null;
     // Planning subtracted the demand from the offers, but only `reserve` may hold capacity.
     changed(step.placement.node);

@@ -6,6 +6,7 @@
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { DomainCapacity } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
@@ -16,6 +17,7 @@ import type { Clock, Logger } from '../../lib/ports.ts';
 import type { CapacityBoard } from '../../membership/capacity-board.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { leastWays } from '../../scheduler/capacity/offers.ts';
+import { isBestEffort } from '../../scheduler/demand.ts';
 import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import type { Tables } from '../../state/tables.ts';
 import { type Tracing, traced } from '../../tracing/tracing.ts';
@@ -66,6 +68,15 @@ const failureOf = (answer: Awaited<ReturnType<Mesh['call']>>): string | null => 
   if (!answer.ok) return answer.error.message;
   return answer.value.type === 'refused' ? answer.value.message : null;
 };
+
+/** Without a curve, a run is not confined to a smaller part of the cache than this: it shares all of it instead. */
+const MIN_UNPROFILED_SHARE = 1 / 4;
+
+/** The ways that a best-effort run takes if there are enough. With fewer, it shares with the other best-effort runs. */
+function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity | undefined): number {
+  if (spec.choice !== null) return choice?.needed ?? leastWays(spec);
+  return llc !== undefined && 1 / llc.cpus.length < MIN_UNPROFILED_SHARE ? llc.ways : spec.ways;
+}
 
 export class Dispatcher {
   readonly #deps: DispatcherDependencies;
@@ -186,19 +197,27 @@ export class Dispatcher {
   /** Measurements are made without a limit. */
   #forCache(
     spec: RunSpec,
-    { node, domain, ways }: Assignment,
-  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields'> {
+    assignment: Assignment,
+  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields' | 'exclusive'> {
     const { tables, board } = this.#deps;
+    const { node, domain, ways } = assignment;
     const llc = board.get(node)?.notice.domains.find(({ id }) => id === domain);
-    if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return {};
+    const sharing = {
+      ...(!isBestEffort(spec) && { exclusive: true }),
+      ...(spec.yields === true && {
+        yields: {
+          wanted: wantedWays(spec, assignment, llc),
+          waiting: llc && spec.choice ? this.#deps.waiting(spec, llc) : 0,
+        },
+      }),
+    };
+    if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return sharing;
     const needed = neededBandwidth(tables.profiles(spec.taskId), spec, ways * llc.wayBytes);
     const slowdowns = this.#deps.slowdowns(spec, ways, llc);
     return {
       ...(needed !== null && { bandwidthBytesPerSecond: needed }),
       ...(slowdowns !== null && { slowdowns }),
-      ...(spec.yields === true && {
-        yields: { wanted: leastWays(spec), waiting: this.#deps.waiting(spec, llc) },
-      }),
+      ...sharing,
     };
   }
 

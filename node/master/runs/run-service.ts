@@ -70,7 +70,7 @@ const share = (plan: WayPlan): Share => ({
 
 /** How one run of a benchmark differs from any other. `ways` are reserved. */
 export type MeasurePlan = Pick<RunSpec, 'ways' | 'measure' | 'pinnedTo' | 'timeLimitMs'> &
-  Partial<Pick<RunSpec, 'idempotencyKey'>>;
+  Partial<Pick<RunSpec, 'idempotencyKey' | 'yields'>>;
 
 export class RunService {
   readonly #options: RunServiceOptions;

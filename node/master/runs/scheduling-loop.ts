@@ -29,7 +29,6 @@ import { type Demand, demandOf } from '../../scheduler/demand.ts';
 import { describeExplanation } from '../../scheduler/explanation-text.ts';
 import { PoisonRunDetector } from '../../scheduler/filters/poison-runs.ts';
 import { NodeHealth } from '../../scheduler/node-health.ts';
-import { FEW_DOMAINS } from '../../scheduler/overcommit.ts';
 import type { Step } from '../../scheduler/plan.ts';
 import { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits.ts';
 import { DequeueRate } from '../../scheduler/queue/dequeue-rate.ts';
@@ -137,6 +136,7 @@ export class SchedulingLoop {
         offers: () => this.#offers.current(),
         node: (id) => board.get(id)?.notice,
         profiles: (taskId) => tables.profiles(taskId),
+        tenantWays: (demand) => this.#shares.wayRoom(tenantOf(demand)),
         credit: (node) => this.#creditOf(node),
       },
     );
@@ -296,9 +296,6 @@ export class SchedulingLoop {
     const offers = this.#offers.current();
     const queue = looksForStarving ? this.#waiting.queue() : this.#waiting.queue(() => offers.mostWays);
     for (const step of this.#scheduler.plan(queue, this.#kept)) this.#assign(step);
-    // Of many domains not each time that a run ends.
-    if (looksForStarving || offers.size <= FEW_DOMAINS)
-      for (const step of this.#scheduler.overcommit(this.#waiting.queue(), this.#kept)) this.#assign(step);
   }
 
   #assign(step: Step<Run>): void {
@@ -358,8 +355,11 @@ export class SchedulingLoop {
   #assignment(step: Step<Run>): Assignment {
     const { run, placement } = step;
     const explanation = this.#scheduler.explain(step);
+    const choice =
+      supports(this.#deps.tables.featureLevel, 'cachePlacement') && this.#scheduler.choiceOf(step);
     return {
       ...placement,
+      ...(choice && { choice }),
       term: this.#deps.term(),
       attempt: run.attempts + 1,
       // The run may be of a master whose clock is ahead.

@@ -27,6 +27,7 @@ import type { Clock, Logger } from '../../lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { LEAST_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
+import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';
 import type { Tables } from '../../state/tables.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
@@ -43,7 +44,7 @@ export interface WayQuestion {
 export interface WayPlan {
   readonly mode: Mode;
   readonly ways: number;
-  /** Null in mode `INOP`. */
+  /** Null without a cache curve. */
   readonly choice: WayChoice | null;
   /** One sentence for people. */
   readonly why: string;
@@ -51,6 +52,8 @@ export interface WayPlan {
   readonly generosity: number;
   /** Of the cache that `ways` are of. */
   readonly geometry: CacheGeometry;
+  /** Whether hardware enforces partitions of that cache. */
+  readonly isEnforced: boolean;
   readonly evidence: Evidence;
   readonly prediction: Prediction;
   readonly model: PredictorInfo;
@@ -91,6 +94,9 @@ const LONG_SECONDS = 2;
 const NEVER_BENCHMARKED =
   'the task was never benchmarked, and its runs do not tell yet what cache it needs: an equal share of the ways';
 
+const ONLY_TIMED =
+  'the benchmark measured only run time, which shows nothing about cache, so runs are best effort; benchmark with cachegrind or resctrl for a cache curve';
+
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
   /** Task to the time since when it behaves otherwise: each change is logged once. */
@@ -116,28 +122,26 @@ export class WayPlanner {
     const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
     const price = generosity(freeWays);
     const equalShare = this.#equalShare(geometry);
-    const options = {
-      maxSlowdown,
-      ...(!this.#getsSpareWays(prediction, seen) && { price }),
-      // Of a function that was only timed nobody knows that cache helps it: it must not keep others waiting for theirs.
-      ...(seen === null && { most: equalShare }),
-    };
-    const choice = prediction.mode === 'INOP' ? null : chooseWays(prediction, options);
+    const options = { maxSlowdown, ...(!this.#getsSpareWays(prediction, seen) && { price }) };
+    const choice = seen === null ? null : chooseWays(seen, options);
+    const isGuaranteed = question.maxSlowdown !== null && choice !== null;
+    // The pool cannot guarantee even one way.
     const sensitive =
-      choice === null || choice.ways > 1 || seen === null || gainsFromCache(seen, { maxSlowdown });
+      isGuaranteed || choice?.ways !== 1 || seen === null || gainsFromCache(seen, { maxSlowdown });
     return {
       mode: modeOf(prediction, profiles.length > 0),
       ways: choice?.ways ?? equalShare,
       choice,
-      why: choice?.why ?? NEVER_BENCHMARKED,
+      why: choice?.why ?? (prediction.mode === 'INOP' ? NEVER_BENCHMARKED : ONLY_TIMED),
       maxSlowdown,
       generosity: price,
-      geometry: { ways: geometry.ways, wayBytes: geometry.wayBytes },
+      geometry: geometryOf(geometry),
+      isEnforced: domain?.isEnforced === true,
       evidence,
-      prediction,
+      prediction: seen ?? { ...prediction, slowdown: [], quantiles: [], tail: null },
       model: predictor.info(),
       sensitive,
-      yields: question.maxSlowdown === null && sensitive && choice !== null && seen !== null,
+      yields: sensitive && !isGuaranteed,
     };
   }
 
@@ -153,7 +157,7 @@ export class WayPlanner {
       choice: null,
       why: 'the input size was guessed, so its cache need is unknown',
       sensitive: true,
-      yields: false,
+      yields: needed === 0,
     };
   }
 
@@ -191,25 +195,26 @@ export class WayPlanner {
   #forecast(
     task: Task,
     { command, inputSize }: Pick<WayQuestion, 'command' | 'inputSize'>,
-    { ways, wayBytes }: CacheGeometry,
+    cache: CacheGeometry,
     profiles: readonly Profile[],
   ): Forecast {
     const { tables, predictor, clock } = this.#deps;
     const measured = profiles.map(({ measuredAtMs }) => measuredAtMs);
     const times = tables.runTimes(task.id).reduce((sum, series) => sum + series.times.length, 0);
     const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
-    const question = [task.id, command, inputSize, ways, wayBytes, known];
+    const question = [task.id, command, inputSize, geometryKey(cache), known];
     return this.#forecasts.memo(JSON.stringify(question), {
       context: () => {
         const evidence = evidenceOf(profiles, runTimesOf(tables, task, command), clock.nowMs());
         this.#notice(task, evidence);
         const predict = (curves: Evidence['curves']) =>
-          predictor.predict(curves, inputSize, { ways, wayBytes });
+          predictor.predict(curves, inputSize, geometryOf(cache));
         const prediction = predict(evidence.curves);
         const seeing = evidence.curves.filter(seesCache);
         if (seeing.length === 0) return { evidence, prediction, seen: null, known: null };
         const seen = seeing.length === evidence.curves.length ? prediction : predict(seeing);
-        const waiting = waitingShare(seeing, inputSize, { ways, wayBytes });
+        if (seen.mode === 'INOP') return { evidence, prediction, seen: null, known: null };
+        const waiting = waitingShare(seeing, inputSize, cache);
         return { evidence, prediction, seen, known: { believed: seen, waiting } };
       },
     });

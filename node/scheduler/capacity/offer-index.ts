@@ -3,13 +3,28 @@
  * run costs the same number of ways stand on one shelf, by what they have free. An offer that changes moves by itself.
  */
 
+import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { isSharing, type Placement } from '../../state/lent-ways.ts';
-import type { WayDemand } from '../demand.ts';
+import type { WayDemand, WayRange } from '../demand.ts';
+import { OfferCounts } from './offer-counts.ts';
 import { Level, type Slot } from './offer-level.ts';
-import { type DomainOffer, isFit, leastWays, lendOf, poolCost, returnOf, waysOn } from './offers.ts';
+import {
+  type DomainOffer,
+  geometryKey,
+  geometryOf,
+  isFit,
+  leastWays,
+  lendOf,
+  poolCost,
+  rangeOn,
+  returnOf,
+  waysOn,
+} from './offers.ts';
 
-interface Shelf extends Pick<DomainOffer, 'ways' | 'minWays'> {
+interface Shelf extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
+  /** Offers on it. An empty shelf is removed, so that no demand is sized for a cache that is gone. */
+  size: number;
   /** By free ways. */
   readonly own: Level[];
   /** By the free ways that are left after one more run that shares the pool. */
@@ -19,7 +34,7 @@ interface Shelf extends Pick<DomainOffer, 'ways' | 'minWays'> {
 /** What a node has. Both lists are in its order. */
 interface Stock {
   readonly offers: DomainOffer[];
-  readonly slots: { readonly own: Slot; readonly sharing: Slot }[];
+  readonly slots: { readonly own: Slot; readonly sharing: Slot; shelf: Shelf }[];
 }
 
 type IsOpen = (offer: DomainOffer) => boolean;
@@ -27,10 +42,12 @@ const ALL: IsOpen = () => true;
 const NO_OFFERS: readonly DomainOffer[] = [];
 
 export class Offers {
+  readonly counts = new OfferCounts();
   readonly #byNode = new Map<NodeId, Stock>();
-  readonly #shelves = new Map<number, Shelf>();
+  readonly #shelves = new Map<string, Shelf>();
   #size = 0;
   #withRoom = 0;
+  #hasUnequalWays = false;
   #all: readonly DomainOffer[] | null = null;
 
   constructor(offers: readonly DomainOffer[] = []) {
@@ -48,6 +65,8 @@ export class Offers {
 
   /** The most ways that a run may ask for and fit: any number where a whole domain is free, since it is content with that. */
   get mostWays(): number {
+    // Reclaimed ways, or larger ones, may serve a run that asks for more than are free.
+    if (this.counts.reclaimable > 0 || this.#hasUnequalWays) return Number.POSITIVE_INFINITY;
     let most = 0;
     for (const { own, ways } of this.#shelves.values()) {
       if (ways > 0 && (own[ways]?.mostCpus ?? 0) > 0) return Number.POSITIVE_INFINITY;
@@ -109,17 +128,32 @@ export class Offers {
    * @param isOpen whether the run may go there
    */
   place(demand: WayDemand, isOpen: IsOpen = ALL): Placement | null {
-    const { ways } = demand;
-    const best = this.#find(demand, ways, isOpen);
-    if (best !== null) return { node: best.node, domain: best.domain, ways: waysOn(best, ways) };
-    const least = leastWays(demand);
-    const scarce = least < ways ? this.#find(demand, least, isOpen) : null;
+    const best = this.#find(demand, 'wanted', isOpen);
+    if (best !== null)
+      return { node: best.node, domain: best.domain, ways: waysOn(best, rangeOn(best, demand).wanted) };
+    const scarce = leastWays(demand) < demand.ways ? this.#find(demand, 'least', isOpen) : null;
     return scarce && { node: scarce.node, domain: scarce.domain, ways: scarce.freeWays };
   }
 
-  #find(demand: WayDemand, ways: number, isOpen: IsOpen): DomainOffer | null {
-    const fits: IsOpen = (offer) => isFit(offer, demand, ways) && isOpen(offer);
-    return demand.pinnedTo ? this.#pinned(demand, fits) : this.#best(demand, ways, fits);
+  #find(demand: WayDemand, size: keyof WayRange, isOpen: IsOpen): DomainOffer | null {
+    if (demand.pinnedTo === null) return this.#best(demand, size, isOpen);
+    return this.#pinned(
+      demand,
+      (offer) => isFit(offer, demand, rangeOn(offer, demand)[size]) && isOpen(offer),
+    );
+  }
+
+  /** Up to `count` domains of each shelf that have CPU time free, those with the most free ways first. */
+  withFreeCpu(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
+    if (demand.pinnedTo) return [this.#pinned(demand, isOpen)].filter((offer) => offer !== null);
+    const found: DomainOffer[] = [];
+    for (const { own } of this.#shelves.values()) {
+      const enough = found.length + count;
+      const isLast: IsOpen = (offer) => isOpen(offer) && found.push(offer) === enough;
+      for (let free = own.length - 1; free >= 0 && found.length < enough; free--)
+        own[free]?.firstOf(isLast, 1);
+    }
+    return found;
   }
 
   /** Where the run would fit soonest: the domain that it may go to and that has the most ways free. */
@@ -128,7 +162,7 @@ export class Offers {
     let nearest: DomainOffer | null = null;
     let missing = Number.POSITIVE_INFINITY;
     for (const shelf of this.#shelves.values()) {
-      const cost = isSharing(demand) ? 1 : waysOn(shelf, demand.ways);
+      const cost = isSharing(demand) ? 1 : waysOn(shelf, rangeOn(shelf, demand).wanted);
       for (let free = shelf.own.length - 1; free >= 0 && cost - free < missing; free--) {
         const found = shelf.own[free]?.firstOf(mayGo);
         if (found === undefined) continue;
@@ -141,9 +175,9 @@ export class Offers {
 
   /** Of each shelf a domain each of up to `count` nodes where the run could start now: those with the most ways free. */
   roomiest(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
-    const least = leastWays(demand);
     const found = new Map<NodeId, DomainOffer>();
     for (const shelf of this.#shelves.values()) {
+      const { least } = rangeOn(shelf, demand);
       const [levels, cost] = isSharing(demand) ? [shelf.sharing, 0] : [shelf.own, waysOn(shelf, least)];
       const enough = found.size + count;
       const isLast: IsOpen = (offer) =>
@@ -163,11 +197,13 @@ export class Offers {
     return offer !== undefined && isOpen(offer) ? offer : null;
   }
 
-  #best(demand: WayDemand, ways: number, fits: IsOpen): DomainOffer | null {
+  #best(demand: WayDemand, size: keyof WayRange, isOpen: IsOpen): DomainOffer | null {
     let best: DomainOffer | null = null;
     let least = Number.POSITIVE_INFINITY;
     const sharing = isSharing(demand);
     for (const shelf of this.#shelves.values()) {
+      const ways = rangeOn(shelf, demand)[size];
+      const fits: IsOpen = (offer) => isFit(offer, demand, ways) && isOpen(offer);
       const levels = sharing ? shelf.sharing : shelf.own;
       const cost = sharing ? 0 : waysOn(shelf, ways);
       for (let left = 0; left <= least && cost + left < levels.length; left++) {
@@ -196,14 +232,21 @@ export class Offers {
     offers[at] = offer;
     this.#all = null;
     this.#withRoom += Number(hasRoom(offer)) - Number(before !== undefined && hasRoom(before));
-    if (before === undefined) {
-      this.#size += 1;
-      slots.push({ own: { offer, level: null, place: -1 }, sharing: { offer, level: null, place: -1 } });
+    this.counts.add(offer, 1);
+    if (before === undefined) this.#size += 1;
+    else this.counts.add(before, -1);
+    const slot = slots[at] ?? {
+      own: { offer, level: null, place: -1 },
+      sharing: { offer, level: null, place: -1 },
+      shelf: this.#enterShelf(offer),
+    };
+    slots[at] = slot;
+    if (!belongsOn(slot.shelf, offer)) {
+      this.#leaveShelf(slot.shelf);
+      slot.shelf = this.#enterShelf(offer);
     }
-    const slot = slots[at];
-    const shelf = this.#shelfOf(offer);
+    const { shelf } = slot;
     const left = offer.freeWays - poolCost(offer.sharing, offer.minWays);
-    if (slot === undefined) return;
     move(slot.own, offer, levelOf(shelf.own, offer.freeWays));
     move(slot.sharing, offer, left < 0 ? null : levelOf(shelf.sharing, left));
   }
@@ -216,22 +259,49 @@ export class Offers {
     this.#all = null;
     this.#withRoom -= Number(hasRoom(offer));
     this.#size -= 1;
+    this.counts.add(offer, -1);
+    this.#leaveShelf(slot.shelf);
     move(slot.own, offer, null);
     move(slot.sharing, offer, null);
   }
 
-  #shelfOf({ ways, minWays = 1 }: DomainOffer): Shelf {
-    const key = ways * 256 + minWays;
-    const known = this.#shelves.get(key);
-    if (known !== undefined) return known;
-    const shelf = { ways, minWays, own: [], sharing: [] };
-    this.#shelves.set(key, shelf);
+  #enterShelf(offer: DomainOffer): Shelf {
+    const shelf = this.#shelves.get(shelfKey(offer)) ?? {
+      ...geometryOf(offer),
+      minWays: offer.minWays ?? 1,
+      size: 0,
+      own: [],
+      sharing: [],
+    };
+    this.#hasUnequalWays ||= [...this.#shelves.values()].some(({ wayBytes }) => wayBytes !== offer.wayBytes);
+    this.#shelves.set(shelfKey(offer), shelf);
+    shelf.size += 1;
     return shelf;
+  }
+
+  #leaveShelf(shelf: Shelf): void {
+    shelf.size -= 1;
+    if (shelf.size === 0) this.#shelves.delete(shelfKey(shelf));
   }
 }
 
-const hasRoom = ({ freeCpus, freeWays, sharing = 0 }: DomainOffer): boolean =>
-  freeCpus > 0 && (freeWays > 0 || sharing > 0);
+const shelfKey = (of: Shelf | DomainOffer): string => `${geometryKey(of)} ${of.minWays ?? 1}`;
+
+/** Equivalent to comparing keys, without building a string for every change of an offer. */
+const belongsOn = (shelf: Shelf, { ways, wayBytes, l2Bytes, inclusive, minWays = 1 }: DomainOffer): boolean =>
+  shelf.ways === ways &&
+  shelf.wayBytes === wayBytes &&
+  shelf.l2Bytes === l2Bytes &&
+  shelf.inclusive === inclusive &&
+  shelf.minWays === minWays;
+
+const hasRoom = ({
+  freeCpus,
+  freeWays,
+  sharing = 0,
+  yielding = 0,
+  sharesPartitions = false,
+}: DomainOffer): boolean => freeCpus > 0 && (sharesPartitions || freeWays + sharing + yielding > 0);
 
 function levelOf(levels: Level[], free: number): Level {
   while (levels.length <= free) levels.push(new Level());

@@ -7,22 +7,35 @@
  * does. A run that waits in the pool for a class of service counts as the partition that it will get.
  */
 
+import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import { advertisedLevel, supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
+import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
 import { baseCpus, roundCpus } from '../../state/cpus.ts';
 import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
-import type { WayDemand } from '../demand.ts';
+import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
 
 /** What an LLC domain has for the next run. */
-export interface DomainOffer {
+export interface DomainOffer extends CacheGeometry {
   readonly node: NodeId;
   readonly domain: number;
-  readonly ways: number;
-  readonly wayBytes: number;
   readonly freeWays: number;
+  /** Ways that overcommitted work counts for beyond `ways`. @default 0 */
+  readonly excessWays?: number;
+  /** Whether hardware enforces its partitions. @default false */
+  readonly isEnforced?: boolean;
+  /** The most partitions that its CLOSIDs allow. @default any number */
+  readonly partitions?: number | undefined;
+  /** Whether any number of best-effort runs can share its partitions. @default false */
+  readonly sharesPartitions?: boolean;
+  /** Runs with a partition of their own that do not yield it. @default 0 */
+  readonly dedicated?: number;
   readonly cpus: number;
+  /** Physical cores. @default cpus */
+  readonly cores?: number | undefined;
   readonly freeCpus: number;
   /** The fewest ways that a run can be lent. @default 1 */
   readonly minWays?: number;
@@ -30,7 +43,7 @@ export interface DomainOffer {
   readonly sharing?: number;
   /** Runs that leave their ways to others when there are too few for all. @default 0 */
   readonly yielding?: number;
-  /** Free ways, and those of runs that yield. @default freeWays */
+  /** Free ways, and those of runs that yield; negative if the pool is overcommitted. @default freeWays */
   readonly openWays?: number;
   /** Whether a run is there, by the tables or by the node's own word. @default false */
   readonly isBusy?: boolean;
@@ -43,6 +56,16 @@ export interface DomainOffer {
 /** Of a domain among those of all nodes. */
 export const keyOf = ({ node, domain }: Pick<DomainOffer, 'node' | 'domain'>): string => `${node} ${domain}`;
 
+export const geometryOf = ({ ways, wayBytes, l2Bytes, inclusive }: CacheGeometry): CacheGeometry => ({
+  ways,
+  wayBytes,
+  ...(l2Bytes !== undefined && { l2Bytes }),
+  ...(inclusive !== undefined && { inclusive }),
+});
+
+export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive }: CacheGeometry): string =>
+  `${ways} ${wayBytes} ${l2Bytes} ${inclusive}`;
+
 /** Pools have these limits on every node. */
 const LIMITS = DEFAULT_POOL_LIMITS;
 
@@ -54,7 +77,9 @@ function toldOf(node: NodeId, runs: Shares): LentWays {
   const known = told.get(runs);
   if (known !== undefined) return known;
   const counted = new LentWays(
-    runs.map(({ domain, ways, sensitive }) => ({ node, domain, ways, sensitive })),
+    runs
+      .filter(({ overcommitted }) => !overcommitted)
+      .map(({ domain, ways, sensitive }) => ({ node, domain, ways, sensitive })),
   );
   told.set(runs, counted);
   return counted;
@@ -65,36 +90,48 @@ function toldOf(node: NodeId, runs: Shares): LentWays {
  * it has lent and still could: less than its ways, where some are kept for everything else on the machine.
  */
 export function offersOf(
-  notices: readonly Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns' | 'labels'>[],
+  notices: readonly (Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'> &
+    Partial<CapacityNotice>)[],
   lent: readonly Pick<LentWays, 'on'>[],
 ): DomainOffer[] {
-  return notices.flatMap(({ node, domains, runs, takesRuns, labels }) => {
+  return notices.flatMap((notice) => {
+    const { node, domains, runs, takesRuns, labels } = notice;
     const byItsWord = toldOf(node, runs).on(node);
     const byOurs = lent.map((each) => each.on(node));
-    return domains.map(({ id, ways: all, freeWays, wayBytes, cpus, minWays }) => {
-      const there = byItsWord.get(id) ?? NOTHING_LENT;
-      const lentThere = lentWays(there, minWays);
-      const ways = Math.min(all, freeWays + lentThere);
-      const here = sumOf(byOurs, id);
-      const isClosed = !takesRuns || here.alone > 0;
-      const yielded = here.yieldingWays;
-      return {
-        node,
-        domain: id,
-        ways,
-        wayBytes,
-        freeWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays)),
-        cpus: cpus.length,
-        freeCpus: isClosed ? 0 : Math.max(0, roundCpus(cpus.length - here.cpus)),
-        minWays,
-        sharing: here.sharing,
-        yielding: here.yielding,
-        openWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays) + yielded),
-        isBusy: here.runs > 0 || there.runs > 0,
-        takesRuns,
-        ...(labels !== undefined && { labels }),
-      };
-    });
+    return domains.map(
+      ({ id, ways: all, freeWays, wayBytes, cpus, minWays, l2Bytes, inclusive, cores, partitions }) => {
+        const there = byItsWord.get(id) ?? NOTHING_LENT;
+        const lentThere = lentWays(there, minWays);
+        const ways = Math.min(all, freeWays + lentThere);
+        const here = sumOf(byOurs, id);
+        const isClosed = !takesRuns || here.alone > 0;
+        const yielded = here.yieldingWays;
+        return {
+          node,
+          domain: id,
+          ways,
+          wayBytes,
+          freeWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays)),
+          cpus: cpus.length,
+          freeCpus: isClosed ? 0 : Math.max(0, roundCpus(cpus.length - here.cpus)),
+          cores,
+          minWays,
+          partitions,
+          isEnforced: notice.enforcement === 'enforced',
+          sharesPartitions: supports(advertisedLevel(notice), 'cachePlacement'),
+          excessWays: Math.max(0, lentWays(here, minWays) - ways),
+          dedicated: here.runs - here.sharing - here.yielding,
+          sharing: here.sharing,
+          yielding: here.yielding,
+          openWays: isClosed ? 0 : ways - lentWays(here, minWays) + yielded,
+          isBusy: here.runs > 0 || there.runs > 0,
+          takesRuns,
+          ...(labels !== undefined && { labels }),
+          ...(l2Bytes !== undefined && { l2Bytes }),
+          ...(inclusive !== undefined && { inclusive }),
+        };
+      },
+    );
   });
 }
 
@@ -121,13 +158,17 @@ function sumOf(lent: readonly ReadonlyMap<number, Lent>[], domain: number): Lent
 const lentWays = ({ ways, sharing }: Lent, minWays: number): number => ways + poolWays(sharing, minWays);
 
 const poolWays = (sharing: number, minWays: number): number =>
-  sharedWays(sharing, Math.max(minWays, LIMITS.minWays), LIMITS);
+  sharedWays(Math.min(sharing, poolCapacity(LIMITS)), Math.max(minWays, LIMITS.minWays), LIMITS);
 
 /**
  * What one more run takes of the free ways; infinite where the pool is full.
  * @param ways that it shall have
  */
-export function costOn(domain: DomainOffer, demand: WayDemand, ways = demand.ways): number {
+export function costOn(
+  domain: DomainOffer,
+  demand: WayDemand,
+  ways = rangeOn(domain, demand).wanted,
+): number {
   return isSharing(demand) ? poolCost(domain.sharing, domain.minWays) : waysOn(domain, ways);
 }
 
@@ -146,38 +187,56 @@ export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: numb
 export const leastWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
   Math.min(ways, choice?.needed ?? ways);
 
+export const rangeOn = (cache: CacheGeometry, demand: WayDemand): WayRange =>
+  demand.waysFor?.(cache) ?? { wanted: demand.ways, least: leastWays(demand) };
+
+export const openWaysOf = ({ openWays, freeWays }: DomainOffer): number => openWays ?? freeWays;
+
+/** The most partitions that best-effort runs hold there. Each keeps a CLOSID and a minimal mask. */
+export const bestEffortHolders = ({ yielding = 0, sharesPartitions, partitions }: DomainOffer): number =>
+  sharesPartitions ? Math.min(yielding, bestEffortPartitions(partitions)) : yielding;
+
 /**
  * Whether the run could start there now.
  * @param ways that it shall have
  */
-export function isFit(domain: DomainOffer, demand: WayDemand, ways = demand.ways): boolean {
+export function isFit(
+  domain: DomainOffer,
+  demand: WayDemand,
+  ways = rangeOn(domain, demand).wanted,
+): boolean {
   if (domain.freeCpus < baseCpus(demand) || domain.freeWays < costOn(domain, demand, ways)) return false;
   return !(isAlone(demand) && domain.isBusy === true);
 }
 
 /** The same domain once the run is there, with so many ways. */
-export function lendOf(domain: DomainOffer, demand: WayDemand, ways = demand.ways): DomainOffer {
-  const alone = isAlone(demand);
-  return {
-    ...domain,
-    freeWays: alone ? 0 : domain.freeWays - costOn(domain, demand, ways),
-    freeCpus: alone ? 0 : roundCpus(domain.freeCpus - baseCpus(demand)),
-    isBusy: true,
-    sharing: (domain.sharing ?? 0) + (isSharing(demand) ? 1 : 0),
-  };
-}
+export const lendOf = (domain: DomainOffer, demand: WayDemand, ways = demand.ways): DomainOffer =>
+  counted(domain, demand, ways, 1);
 
 /** The same domain once the run is gone, which had so many ways. */
-export function returnOf(domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer {
-  const alone = isAlone(demand);
-  const sharing = (domain.sharing ?? 0) - (isSharing(demand) ? 1 : 0);
-  const freeCpus = alone ? domain.cpus : roundCpus(domain.freeCpus + baseCpus(demand));
-  const cost = isSharing(demand) ? poolCost(sharing, domain.minWays) : waysOn(domain, ways);
+export const returnOf = (domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer =>
+  counted(domain, demand, ways, -1);
+
+function counted(domain: DomainOffer, demand: WayDemand, ways: number, by: 1 | -1): DomainOffer {
+  if (isAlone(demand)) {
+    const [freeWays, freeCpus] = by > 0 ? [0, 0] : [domain.ways, domain.cpus];
+    return { ...domain, freeWays, openWays: freeWays, freeCpus, isBusy: by > 0 };
+  }
+  const { sharing = 0, yielding = 0, dedicated = 0, excessWays = 0, minWays = 1 } = domain;
+  const cost = isSharing(demand)
+    ? poolWays(sharing + by, minWays) - poolWays(sharing, minWays)
+    : by * waysOn(domain, ways);
+  const balance = domain.freeWays - excessWays - cost;
+  const freeCpus = roundCpus(domain.freeCpus - by * baseCpus(demand));
   return {
     ...domain,
-    freeWays: alone ? domain.ways : domain.freeWays + cost,
+    freeWays: Math.max(0, balance),
+    excessWays: Math.max(0, -balance),
+    openWays: openWaysOf(domain) - (demand.yields ? 0 : cost),
     freeCpus,
     isBusy: freeCpus < domain.cpus,
-    sharing,
+    sharing: sharing + (isSharing(demand) ? by : 0),
+    yielding: yielding + (demand.yields ? by : 0),
+    dedicated: dedicated + (isBestEffort(demand) ? 0 : by),
   };
 }

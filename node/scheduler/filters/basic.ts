@@ -1,6 +1,6 @@
 /** Filters that keep no state. */
 import type { NodeId } from '../../consensus/types.ts';
-import { isFit, keyOf, leastWays } from '../capacity/offers.ts';
+import { isFit, keyOf, rangeOn } from '../capacity/offers.ts';
 import type { Accepts, Filter } from '../types.ts';
 
 /** Rejects the given nodes; null if there are none. */
@@ -43,7 +43,7 @@ export const freeWays: Filter = {
   code: 'free-ways',
   text: 'had too few ways free',
   key: ({ measure }) => measure,
-  create: () => ({ prepare: (demand) => (domain) => isFit(domain, demand, leastWays(demand)) }),
+  create: () => ({ prepare: (demand) => (domain) => isFit(domain, demand, rangeOn(domain, demand).least) }),
 };
 
 export const starvation: Filter = {

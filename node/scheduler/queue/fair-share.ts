@@ -138,6 +138,16 @@ export class FairShare {
     });
   }
 
+  /** The tightest way limit of a tenant and its parents, and the ways left under all limits; null without a limit. */
+  wayRoom(tenant: string): { readonly limit: number; readonly free: number } | null {
+    let [limit, free] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    for (const { name, ways } of this.pathOf(tenant)) {
+      const own = name === null ? null : this.#deps.tenants.get(name)?.limits.ways;
+      if (own != null) [limit, free] = [Math.min(limit, own), Math.min(free, own - ways)];
+    }
+    return Number.isFinite(limit) ? { limit, free } : null;
+  }
+
   /** What a tenant, with its parts, has now. */
   of(tenant: string): { readonly running: number; readonly ways: number; readonly wayMsToday: number } {
     const account = this.pathOf(tenant).at(-2) ?? this.#root;

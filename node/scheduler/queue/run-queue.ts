@@ -189,7 +189,8 @@ export class RunQueue {
 }
 
 function wishOf(spec: RunSpec, limited: Wish['limited']): Wish {
-  const least = leastWays(spec);
+  // A run that yields starts without free ways.
+  const least = spec.yields === true ? 0 : leastWays(spec);
   const constraints = constraintKey(spec);
   if (constraints !== null)
     return { ways: null, demand: `${least} ${spec.sensitive} ${constraints}`, limited };

@@ -80,14 +80,18 @@ test('the best fit is that of all offers, also after some were lent, changed or 
 test('what runs give back is what they were lent, in whatever order they end', () => {
   const quiet: DomainOffer = {
     ...{ node: 'a', domain: 0, ways: 12, wayBytes: 1, freeWays: 12, cpus: 64, freeCpus: 64, minWays: 2 },
-    ...{ sharing: 0, isBusy: false },
+    ...{ sharing: 0, yielding: 0, dedicated: 0, excessWays: 0, openWays: 12, isBusy: false },
   };
   fc.assert(
     fc.property(fc.array(fc.tuple(demand, fc.nat(5)), { maxLength: 30, size: 'max' }), (runs) => {
       const index = new Offers([quiet]);
       const there: { readonly wanted: WayDemand; readonly placement: Placement }[] = [];
       for (const [any, ending] of runs) {
-        const wanted = { ...any, pinnedTo: null };
+        const wanted = {
+          ...any,
+          pinnedTo: null,
+          ...(any.sensitive && ending % 2 === 0 && { yields: true as const }),
+        };
         const placement = index.place(wanted);
         if (placement !== null) {
           index.lend(wanted, placement);

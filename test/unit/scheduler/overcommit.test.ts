@@ -60,7 +60,6 @@ class Domain {
       this.#scheduler.reserve(spec, placement);
     };
     for (const step of this.#scheduler.plan([...waiting.values()])) take(step);
-    for (const step of this.#scheduler.overcommit([...waiting.values()])) take(step);
     return started;
   }
 
@@ -84,12 +83,10 @@ describe('a run for which there are too few ways', () => {
     assert.deepEqual(domain.start(yielding('b', 'slope', 8)), { b: 6 });
   });
 
-  test('waits where all together would get less done', () => {
+  test('is never delayed by a predicted curve alone', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(yielding('a', 'cliff', 12)), { a: 12 });
-    assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), {});
-    domain.end('a');
-    assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), { b: 12 });
+    assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), { b: 8 });
   });
 
   test('has all that it was promised, from those that yield', () => {

@@ -110,15 +110,12 @@ describe('a benchmark', () => {
     );
   });
 
-  test('by time: the real ways are reserved, points are repeated, the samples kept', async () => {
+  test('by time: unenforced ways are not reserved, points are repeated, the samples kept', async () => {
     const bench = new Bench({ a: ['wallclock'] });
     const answer = await bench.benchmark();
     assert.ok(answer.ok);
     assert.deepEqual(bench.measured, [null, 16, 1, 1, 16, 1, 16]);
-    assert.deepEqual(
-      bench.plans.map((plan) => plan.ways),
-      [16, 16, 1, 1, 16, 1, 16],
-    );
+    for (const { ways, yields } of bench.plans) assert.deepEqual([ways, yields], [1, true]);
     assert.deepEqual([answer.value.profiler, answer.value.ways], ['wallclock', 16]);
     assert.deepEqual(answer.value.points[0], { ways: 1, seconds: [1, 1, 1] });
   });

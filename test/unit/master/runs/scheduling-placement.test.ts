@@ -268,5 +268,5 @@ test('of several that would share only so many start as there are CPUs, and are 
     ids.map((id) => tables.run(id)?.state),
     ['assigned', 'assigned', 'queued'],
   );
-  assert.match(tables.run('r2')?.assignment?.reason ?? '', /more gets done there by sharing/);
+  assert.match(tables.run('r2')?.assignment?.reason ?? '', /best-effort runs share/);
 });

@@ -118,8 +118,11 @@ test('a function that was only timed gets no more than an equal share, whatever 
     state.free = 0;
     apply({ type: 'profile-put', profile: { ...PROFILE, profiler } });
     const plan = planner.plan(TASK, question);
-    assert.deepEqual([plan.ways, plan.choice?.needed], [ways, 9]);
-    assert.equal(/an equal share, 4$/.test(plan.why), profiler === 'wallclock');
+    const hasCurve = profiler !== 'wallclock';
+    assert.deepEqual(
+      [plan.ways, plan.choice !== null, plan.prediction.slowdown.length > 0],
+      [ways, hasCurve, hasCurve],
+    );
   }
 });
 
@@ -269,7 +272,7 @@ test('a node is told what more cache would bring a run only where that is known,
   assert.equal(told('cachegrind', 4, { choice: null }), null, 'a benchmark, or nothing is known');
 });
 
-test('a run yields its ways where no slowdown was promised to it, and its curve is known', async () => {
+test('a run yields its ways where no slowdown was promised to it', async () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -281,7 +284,22 @@ test('a run yields its ways where no slowdown was promised to it, and its curve 
   };
   assert.equal(await yields(null, 'cachegrind'), true);
   assert.equal(await yields(1.05, 'cachegrind'), undefined, 'it was promised');
-  assert.equal(await yields(null, 'wallclock'), undefined, 'nobody knows what cache does for it');
+  assert.equal(await yields(null, 'wallclock'), true);
+  assert.equal(await yields(1.05, 'wallclock'), true, 'run times alone guarantee nothing');
+});
+
+test('a guarantee gets a partition even if one way is enough, and the predictor sees the L2', () => {
+  const predictor = new FakePredictor();
+  predictor.prediction = { mode: 'BENCHMARKED', slowdown: [1, 1], quantiles: [], fullCacheSeconds: 1 };
+  const { apply, planner, state } = setUp(predictor);
+  const geometry = { ways: 2, wayBytes: 1024, l2Bytes: 512, inclusive: false };
+  state.domains = [{ ...DOMAIN, ...geometry }];
+  apply({ type: 'profile-put', profile: PROFILE });
+  assert.deepEqual(
+    [null, 1.05].map((maxSlowdown) => planner.plan(TASK, { ...question, maxSlowdown }).sensitive),
+    [false, true],
+  );
+  assert.deepEqual(predictor.asked.at(-1)?.geometry, geometry);
 });
 
 test('a run that is long enough for spare ways is given what it needs, however many are free', () => {

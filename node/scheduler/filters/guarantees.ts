@@ -1,0 +1,44 @@
+/** What a guaranteed demand needs besides free ways. */
+import { bestEffortHolders, rangeOn } from '../capacity/offers.ts';
+import { isBestEffort } from '../demand.ts';
+import type { Accepts, Filter } from '../types.ts';
+
+const enforces: Accepts = ({ isEnforced }) => isEnforced === true;
+
+export const enforcement: Filter = {
+  kind: 'soft',
+  code: 'unenforced',
+  text: 'could not enforce its slowdown limit',
+  key: () => 'enforced',
+  create: ({ offers }) => ({
+    prepare: (demand) =>
+      demand.choice && !isBestEffort(demand) && offers().counts.enforced > 0 ? enforces : null,
+  }),
+};
+
+const hasClosid: Accepts = (domain) =>
+  domain.partitions === undefined || (domain.dedicated ?? 0) + bestEffortHolders(domain) < domain.partitions;
+
+export const freeClosids: Filter = {
+  kind: 'capacity',
+  code: 'free-closids',
+  text: 'had no CLOSID free for a partition',
+  waitText: 'no CLOSID is free for a partition',
+  create: () => ({ prepare: (demand) => (isBestEffort(demand) ? null : hasClosid) }),
+};
+
+/** The queue checks a tenant's limit against the ways chosen at submission, but a smaller cache may take more. */
+export const tenantWayLimit: Filter = {
+  kind: 'gate',
+  code: 'tenant-ways',
+  text: 'would have needed more ways than its tenant had left',
+  waitText: 'its tenant has too few ways left',
+  isSelective: true,
+  key: ({ tenant = '' }) => tenant,
+  create: ({ tenantWays }) => ({
+    prepare: (demand) => {
+      const room = demand.waysFor && !isBestEffort(demand) ? tenantWays?.(demand) : null;
+      return room ? (domain) => Math.min(rangeOn(domain, demand).wanted, room.limit) <= room.free : null;
+    },
+  }),
+};

@@ -1,0 +1,20 @@
+/** Prefers a domain with an idle core to one with only SMT siblings free. Within a domain, the kernel does the same. */
+import { reservedCpus } from '../../state/cpus.ts';
+import type { Score } from '../types.ts';
+
+export const idleCores: Score = {
+  kind: 'exact',
+  code: 'smt-sibling',
+  text: 'had only SMT siblings of busy cores free',
+  create: ({ offers, resources }) => ({
+    prepare: (demand) => {
+      const { smt, idleCore } = offers().counts;
+      // An exact score would outweigh the spread that the caller requested.
+      if (smt === 0 || idleCore === 0 || demand.spread) return null;
+      return (domain) => {
+        const siblings = domain.cpus - (domain.cores ?? domain.cpus);
+        return resources.freeCpus(domain) - siblings >= reservedCpus(demand) ? 0 : 1;
+      };
+    },
+  }),
+};

@@ -1,0 +1,60 @@
+/** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common one. */
+import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
+import type { Known } from '../../predictor/sharing/together.ts';
+import type { CacheGeometry } from '../../predictor/types.ts';
+import type { RunChoice } from '../../protocols/schema/run.ts';
+import { geometryKey, leastWays } from './capacity/offers.ts';
+import { type Demand, isBestEffort, type WayRange } from './demand.ts';
+import type { ClusterView } from './types.ts';
+
+type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
+
+/** The planner returns the same object for a curve until its evidence changes. */
+const neededByCurve = new WeakMap<Known, Map<number, number>>();
+
+function neededWays(known: Known, maxSlowdown: number): number {
+  const byTarget = neededByCurve.get(known) ?? new Map<number, number>();
+  const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.believed, { maxSlowdown }).needed;
+  neededByCurve.set(known, byTarget.set(maxSlowdown, needed));
+  return needed;
+}
+
+/** Adds `waysFor` to a demand that has a curve. The result is valid for one decision. */
+export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand {
+  const { choice } = demand;
+  if (!choice || !demand.sensitive || expected === undefined) return demand;
+  const choose = (cache: CacheGeometry): WayRange => {
+    const known = expected(demand, cache);
+    const needed = known === null ? choice.needed : neededWays(known, choice.maxSlowdown);
+    if (needed === choice.needed) return { wanted: demand.ways, least: leastWays(demand) };
+    const allowed = tenantWays?.(demand)?.[isBestEffort(demand) ? 'free' : 'limit'] ?? needed;
+    const ways = Math.min(needed, allowed);
+    return { wanted: ways, least: ways };
+  };
+  const ranges = new Map<string, WayRange>();
+  const waysFor = (cache: CacheGeometry): WayRange => {
+    const key = geometryKey(cache);
+    const range = ranges.get(key) ?? choose(cache);
+    ranges.set(key, range);
+    return range;
+  };
+  return { ...demand, waysFor };
+}
+
+/** Returns the choice to record for a demand that got `granted` ways of `cache`; null if the original one will do. */
+export function placedChoice(
+  demand: Demand,
+  cache: CacheGeometry,
+  granted: number,
+  { expected }: Inputs,
+): RunChoice | null {
+  const { choice } = demand;
+  const known = choice && expected?.(demand, cache);
+  if (!choice || !known) return null;
+  const needed = neededWays(known, choice.maxSlowdown);
+  if (isBestEffort(demand) && needed === choice.needed) return null;
+  const ways = demand.yields === true ? needed : granted;
+  const expectedSlowdown = known.believed.slowdown[ways - 1] ?? 1;
+  const atMost = Math.max(expectedSlowdown, quantileCurve(known.believed, DEFAULT_CONFIDENCE)[ways - 1] ?? 1);
+  return { ...choice, needed, ways, expectedSlowdown, atMost };
+}

@@ -1,0 +1,194 @@
+/** Cache decisions on the topologies of real servers and virtual machines. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import type { SchedulingLoopDependencies } from '../../../../node/master/runs/scheduling-loop.ts';
+import type { CapacityNotice, DomainCapacity } from '../../../../protocols/schema/capacity.ts';
+import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
+import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
+import { domainOf, noticeOf } from '../../../builders/nouns.ts';
+import { finish, spec } from '../../state/fixtures.ts';
+import { NODE_A, NODE_B, setUp } from './scheduling-fixture.ts';
+
+const MiB = 2 ** 20;
+
+/** 1.74 times slower until 24 MiB fit. */
+const expected: SchedulingLoopDependencies['expected'] = (_demand, { ways, wayBytes }) => ({
+  believed: {
+    slowdown: Array.from({ length: ways }, (_, i) => ((i + 1) * wayBytes < 24 * MiB ? 1.74 : 1)),
+    quantiles: [],
+  },
+});
+
+const guaranteed = (ways: number): Partial<RunSpec> => ({
+  ways,
+  choice: {
+    ways,
+    needed: ways,
+    expectedSlowdown: 1.002,
+    atMost: 1.002,
+    maxSlowdown: 1.05,
+    model: 'test',
+    modelVersion: null,
+  },
+});
+const PROFILED = { ...guaranteed(12), yields: true } as const;
+const UNPROFILED = { ways: 1, yields: true } as const;
+
+function server(
+  node: string,
+  cpus: number,
+  domains: readonly Partial<DomainCapacity>[],
+  more: Partial<CapacityNotice> = {},
+): CapacityNotice {
+  return noticeOf(node, {
+    featureLevel: SUPPORTED_LEVEL,
+    enforcement: 'enforced',
+    domains: domains.map(({ ways = 16, ...rest }, id) =>
+      domainOf({
+        id,
+        ways,
+        freeWays: ways,
+        wayBytes: 2 * MiB,
+        cpus: Array.from({ length: cpus }, (_, i) => id * cpus + i),
+        ...rest,
+      }),
+    ),
+    ...more,
+  });
+}
+const VM = server(NODE_A, 2, [{}], { enforcement: 'unenforced' });
+
+function cluster(...nodes: CapacityNotice[]) {
+  const fixture = setUp({ nodes, expected, queueLimit: 100 });
+  const { tables, scheduler, apply } = fixture;
+  assert.ok(
+    apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: nodes.map(({ node }) => node) }).ok,
+  );
+  let count = 0;
+  const admit = async (changes: Partial<RunSpec>) => {
+    const run = await scheduler.admit(
+      spec(`r${count++}`, { createdAtMs: fixture.clock.nowMs(), ...changes }),
+    );
+    assert.ok(run.ok);
+    return run.value;
+  };
+  const end = (id: string, result: Parameters<typeof finish>[3] = {}): void => {
+    assert.ok(apply(finish(id, 1, 1, result)).ok);
+    scheduler.pump();
+  };
+  const orders = () =>
+    fixture.calls.flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch] : []));
+  return { ...fixture, admit, end, orders, running: () => tables.activeRuns().filter(isPlaced) };
+}
+
+describe('best-effort runs', () => {
+  const socket = { ways: 11, partitions: 14 };
+  for (const [name, kind] of Object.entries({
+    unprofiled: UNPROFILED,
+    profiled: PROFILED,
+    insensitive: { ways: 1, sensitive: false },
+  })) {
+    test(`that are ${name} fill all 80 CPUs of a two-socket server`, async () => {
+      const { admit, end, running } = cluster(server(NODE_A, 40, [socket, socket]));
+      for (let i = 0; i < 81; i++) await admit(kind);
+      assert.equal(running().length, 80);
+      end('r79');
+      assert.equal(running().length, 80);
+    });
+  }
+
+  test('keep one way each on a node of an older release', async () => {
+    const { admit, running } = cluster(server(NODE_A, 40, [{ ways: 11 }], { featureLevel: 2 }));
+    for (let i = 0; i < 12; i++) await admit(UNPROFILED);
+    assert.equal(running().length, 11);
+  });
+
+  test('share the whole cache of a server, and give up all but three ways for a guarantee', async () => {
+    const { admit, orders } = cluster(server(NODE_A, 40, [{ ways: 15, partitions: 14 }]));
+    for (let i = 0; i < 30; i++) await admit(UNPROFILED);
+    assert.equal(orders()[0]?.yields?.wanted, 15);
+    assert.equal((await admit(guaranteed(12))).assignment?.ways, 12);
+    assert.equal((await admit({ ways: 1 })).state, 'queued');
+  });
+
+  test('take idle cores before SMT siblings', async () => {
+    const { admit, running } = cluster(server(NODE_A, 4, [{ cores: 2 }, { cores: 2 }]));
+    for (let i = 0; i < 4; i++) await admit(UNPROFILED);
+    assert.deepEqual(
+      running()
+        .map(({ assignment }) => assignment?.domain)
+        .sort(),
+      [0, 0, 1, 1],
+    );
+  });
+});
+
+describe('a virtual machine', () => {
+  /** Three runs took 1 s alone, and three took `together` seconds beside another. */
+  async function observed(together: readonly number[]) {
+    const fixture = cluster(VM);
+    for (const [neighbours, times] of [[1, 1, 1], together].entries()) {
+      for (const seconds of times) {
+        const run = await fixture.admit(PROFILED);
+        fixture.end(run.spec.id, { enforcement: 'unenforced', neighbours, executionTimeNs: seconds * 1e9 });
+      }
+    }
+    await fixture.admit(PROFILED);
+    await fixture.admit(PROFILED);
+    return fixture;
+  }
+
+  test('uses both CPUs unless measured times clearly favour waiting', async () => {
+    for (const together of [[], [2, 2, 2], [5, 5], [5, 1, 5]])
+      assert.equal((await observed(together)).running().length, 2, `${together}`);
+  });
+
+  test('delays only the runs that slow each other, and only until the evidence expires', async () => {
+    const { running, admit, end, clock, hearAll, scheduler } = await observed([3, 3, 3]);
+    assert.equal(running().length, 1);
+    const other = await admit({ ...PROFILED, inputSize: 7 });
+    const queued = await admit({ ...PROFILED, inputSize: 7 });
+    end(other.spec.id);
+    end(queued.spec.id);
+    assert.equal(running().length, 1);
+    clock.advance(601_000);
+    hearAll();
+    scheduler.pump();
+    assert.equal(running().length, 2);
+  });
+});
+
+describe('guaranteed runs', () => {
+  test('get the ways that each cache needs, and record that choice', async () => {
+    const { admit } = cluster(server(NODE_A, 1, [{ ways: 15, wayBytes: 7 * MiB }]), server(NODE_B, 4, [{}]));
+    const runs = [await admit(guaranteed(4)), await admit(guaranteed(4))];
+    assert.deepEqual(
+      Object.fromEntries(
+        runs.map(({ assignment: at }) => [at?.node, [at?.ways, at?.choice?.needed, at?.choice?.atMost]]),
+      ),
+      { [NODE_A]: [4, 4, 1], [NODE_B]: [12, 12, 1] },
+    );
+    assert.equal((await admit(guaranteed(4))).state, 'queued', 'four small ways are not enough');
+  });
+
+  test('wait for a CLOSID, which serves each domain once', async () => {
+    const { admit, end, running, orders } = cluster(
+      server(NODE_A, 8, [{ partitions: 2 }, { partitions: 2 }]),
+    );
+    for (let i = 0; i < 5; i++) await admit({ ways: 1 });
+    assert.deepEqual(
+      orders().map(({ exclusive }) => exclusive),
+      [true, true, true, true],
+    );
+    end('r0');
+    assert.equal(running().length, 4);
+    assert.equal((await admit(UNPROFILED)).state, 'assigned');
+  });
+
+  test('wait for a node that enforces partitions if the cluster has one', async () => {
+    const { admit } = cluster(VM, server(NODE_B, 1, [{}]));
+    assert.equal((await admit(guaranteed(12))).assignment?.node, NODE_B);
+    assert.equal((await admit(guaranteed(12))).state, 'queued');
+    assert.equal((await cluster(VM).admit(guaranteed(12))).state, 'assigned');
+  });
+});
