@@ -301,6 +301,8 @@ function readCertificates(path: string): string {
   throw new CliError(EXIT.USAGE, `--ca-file: there is no certificate in PEM in ${path}`);
 }
 
+const TOKEN_HINT = '; fsched reads its token from --api-token-file, FSCHED_API_TOKEN or FSCHED_DATA_DIR';
+
 function toFailure(status: number, body: string, url: string): CliError {
   let parsed: unknown = null;
   try {
@@ -312,5 +314,6 @@ function toFailure(status: number, body: string, url: string): CliError {
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
   if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
-  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords));
+  const hint = code === 'UNAUTHORIZED' ? TOKEN_HINT : '';
+  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint);
 }

@@ -1,7 +1,9 @@
 /** Which token `fsched` shows to a node, and to which it shows none. */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { defaultDataDir, type Environment, readHost } from '../node/config/config.ts';
+import { listenersOf, nodeIn } from '../node/doctor/listeners.ts';
 import { orNull } from '../node/lib/or-null.ts';
 import { isLoopback } from '../node/net/addresses.ts';
 import { readSmallFileSync } from '../node/os/small-file.ts';
@@ -45,11 +47,14 @@ function checkToken(what: string, token: string): string {
  * its place, so it is shown only to its owner, and to root.
  */
 async function tokenOfNodeHere(api: URL, environment: Environment): Promise<string | null> {
-  const file = join(environment.FSCHED_DATA_DIR || defaultDataDir(environment, readHost()), 'api-token');
+  const dataDir = environment.FSCHED_DATA_DIR || defaultDataDir(environment, readHost());
+  const file = join(dataDir, 'api-token');
   const found = orNull(() => statSync(file));
   const token = found?.isFile() ? orNull(() => readToken('', file)) : null;
   if (!found || token === null) return null;
   const port = Number(api.port) || (api.protocol === 'https:' ? 443 : 80);
+  // The user did not choose the default directory, and any other local port may belong to a different cluster.
+  if (!environment.FSCHED_DATA_DIR && !(await nodeListensOn(dataDir, port))) return null;
   const listeners = await new SocketOwners().listenersOn(port).catch(() => null);
   const stranger = listeners?.find((user) => user !== 0 && user !== found.uid);
   // Whoever takes the port between this look and the request gets nothing; a node that starts is asked again.
@@ -61,4 +66,9 @@ async function tokenOfNodeHere(api: URL, environment: Environment): Promise<stri
     return null;
   }
   return token;
+}
+
+async function nodeListensOn(dataDir: string, port: number): Promise<boolean> {
+  const pid = await nodeIn(dataDir);
+  return pid !== null && (await listenersOf(pid)).some((listener) => listener.port === port);
 }

@@ -1,5 +1,7 @@
 /** The model and its versions, and an explanation, in words for people. */
+
 import type { Explanation, Model } from '../client/index.ts';
+import { describeMode } from '../node/present/mode-text.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from './format.ts';
 import { drawExplanation } from './plot.ts';
 import { type Column, formatPairs, formatTable, type Pair } from './table.ts';
@@ -43,7 +45,7 @@ export function describeModel(model: Model): readonly string[] {
     ...formatTable(model.nodes, [
       { title: 'NODE', value: (node) => node.name, cut: 'end' },
       { title: 'STATE', value: (node) => (node.alive ? 'up' : 'down') },
-      { title: 'HOLDS', value: (node) => (node.version === null ? 'no weights' : `version ${node.version}`) },
+      { title: 'MODEL', value: (node) => (node.version === null ? 'no weights' : `version ${node.version}`) },
       { title: 'PEER ID', value: (node) => node.id, cut: 'middle' },
     ]),
   ];
@@ -85,9 +87,9 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ]);
   pairs.push(
     ['generosity', figure(explained.generosity)],
-    ['mode', explained.mode],
+    ['mode', describeMode(explained.mode)],
     ['model', `${model.name}${version}`],
-    ['known', describeEvidence(explained)],
+    ['evidence', describeEvidence(explained)],
   );
   if (explained.calibration != null) pairs.push(['a miss', describePrice(explained.calibration)]);
   if (drift !== null) pairs.push(['drift', `since ${drift.since} ${drift.message}`]);

@@ -1,5 +1,7 @@
 /** The end of a run, as the commands that wait for one show it. */
+
 import type { Result } from '../client/index.ts';
+import { describeMode } from '../node/present/mode-text.ts';
 import { EXIT, type ExitCode } from './exit-codes.ts';
 import { formatBytes, formatSeconds, plural } from './format.ts';
 import { note, noteLines, passOn } from './output.ts';
@@ -34,7 +36,7 @@ export function noteEnd(result: Result, mode: string | null, nameOf: (node: stri
     result.exit_status === null ? '' : `exit ${result.exit_status}`,
     seconds === 0 ? '' : formatSeconds(seconds),
     plural(result.ways, 'way'),
-    mode ?? '',
+    mode === null ? '' : describeMode(mode),
     result.enforcement ?? '',
     describeOccupancy(result),
     result.node === null ? '' : `on ${nameOf(result.node)}`,

@@ -8,12 +8,12 @@ usage() {
 Usage: sh install.sh [--prefix DIR] [--service] PACKAGE
        sh install.sh [--prefix DIR] --remove
 
-PACKAGE is fsched-VERSION.tgz, as a file or a URL; another version takes the place
-of the one that is there.
+PACKAGE is fsched-VERSION.tgz, as a file or a URL; it replaces any installed
+version.
 
-  --prefix DIR  where to (default: /usr/local as root, else ~/.local)
-  --service     also start a node by systemd, now and whenever the machine starts
-  --remove      take it away; what nodes keep and /etc/fsched stay
+  --prefix DIR  install location (default: /usr/local as root, else ~/.local)
+  --service     also enable and start the systemd service
+  --remove      uninstall; node data and /etc/fsched are preserved
 END
 }
 
@@ -38,8 +38,8 @@ fetch() {
     elif command -v wget >/dev/null; then
       wget -q -O "$2" "$1"
     else
-      fail "neither curl nor wget is here: install one, or download $1 and name the file"
-    fi || fail "$1 can't be had"
+      fail "neither curl nor wget is installed: install one, or download $1 and pass the file"
+    fi || fail "cannot download $1"
     ;;
   *) cp "$1" "$2" ;;
   esac
@@ -65,12 +65,12 @@ choose_node() {
   printf 'fetching Node %s ...\n' "$node_version" >&2
   fetch "${registry%/}/$name/-/$name-$node_version.tgz" "$scratch/node.tgz"
   printf '%s  %s\n' "$sum" "$scratch/node.tgz" | sha512sum -c - >/dev/null 2>&1 ||
-    fail "what came as Node $node_version is something else: nothing was installed"
+    fail "checksum mismatch for Node $node_version: nothing was installed"
   mkdir -p "$scratch/new/bin"
   tar -xzf "$scratch/node.tgz" -C "$scratch" package/bin/node
   mv "$scratch/package/bin/node" "$scratch/new/bin/node"
   is_new_enough "$scratch/new/bin/node" ||
-    fail "Node $node_version doesn't run here: it needs glibc 2.28 or newer; install Node 24 or newer first"
+    fail "Node $node_version cannot run here: it needs glibc 2.28 or newer; install Node 24 or newer first"
   printf '%s\n' "$library/bin/node"
 }
 
@@ -112,7 +112,7 @@ while [ $# -gt 0 ]; do
     usage
     exit
     ;;
-  -*) fail "there is no option $1; --help lists them" ;;
+  -*) fail "unknown option $1; --help lists them" ;;
   *) package=$1 ;;
   esac
   shift
@@ -134,7 +134,7 @@ fi
   exit 2
 }
 if [ -n "$service" ] && { [ "$(id -u)" != 0 ] || [ ! -d /run/systemd/system ]; }; then
-  fail '--service is for root on a machine with systemd; without it "fsched start" starts a node'
+  fail '--service requires root and systemd; omit it and run "fsched start" instead'
 fi
 
 # On the disk where it will be, so that the new tree takes its place at once.
@@ -144,7 +144,7 @@ trap 'rm -rf "$scratch"' EXIT
 fetch "$package" "$scratch/package.tgz"
 mkdir "$scratch/new"
 tar -xzf "$scratch/package.tgz" -C "$scratch/new" --strip-components=1
-[ -f "$scratch/new/dist/fsched.js" ] || fail "$package is no package of fsched"
+[ -f "$scratch/new/dist/fsched.js" ] || fail "$package is not an fsched package"
 node=$(choose_node)
 chmod 755 "$scratch/new"
 
@@ -161,8 +161,8 @@ complete_in zsh zsh/site-functions/_fsched
 complete_in fish fish/vendor_completions.d/fsched.fish
 if [ -n "$service" ]; then serve; fi
 
-printf 'fsched %s is %s\n' "$("$prefix/bin/fsched" --version)" "$prefix/bin/fsched"
+printf 'fsched %s installed at %s\n' "$("$prefix/bin/fsched" --version)" "$prefix/bin/fsched"
 case :$PATH: in
 *":$prefix/bin:"*) ;;
-*) printf 'put %s on your PATH\n' "$prefix/bin" ;;
+*) printf 'add %s to your PATH\n' "$prefix/bin" ;;
 esac

@@ -22,11 +22,11 @@ interface AuditFlags extends ApiFlags {
 type Entry = AuditTrail['entries'][number];
 
 const columnsOf = (nameOf: (node: string) => string): readonly Column<Entry>[] => [
-  { title: 'WHEN', value: ({ at }) => formatMoment(at) },
-  { title: 'WHO', value: ({ who, token_id: id }) => (id === null ? who : `${who} (${id})`), cut: 'end' },
+  { title: 'TIME', value: ({ at }) => formatMoment(at) },
+  { title: 'CALLER', value: ({ who, token_id: id }) => (id === null ? who : `${who} (${id})`), cut: 'end' },
   { title: 'NODE', value: ({ node }) => nameOf(node), cut: 'end' },
-  { title: 'DID', value: ({ action }) => action, cut: 'end' },
-  { title: 'TO', value: ({ subject }) => subject, cut: 'middle' },
+  { title: 'ACTION', value: ({ action }) => action, cut: 'end' },
+  { title: 'TARGET', value: ({ subject }) => subject, cut: 'middle' },
 ];
 
 async function showAudit(flags: AuditFlags): Promise<void> {

@@ -17,7 +17,7 @@ const COLUMNS: readonly Column<Worker>[] = [
   { title: 'ROLE', value: (member) => member.role },
   { title: 'STATE', value: (member) => (member.alive ? 'up' : 'down') },
   {
-    title: 'HEARD',
+    title: 'SEEN',
     // Its connection may just have broken: a node that is down isn't heard now.
     value: ({ alive, last_heard_seconds: seconds }) =>
       seconds === null ? 'never' : formatAge(Math.max(alive ? 0 : 1000, seconds * 1000)),

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
 import { timesOf } from '../../node/present/run-times.ts';
+import { describeMode } from '../../node/present/mode-text.ts';
 import { describeReceipt } from '../../node/present/slowdown-text.ts';
 import { describeRace } from '../../node/present/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
@@ -81,7 +82,7 @@ function describe(run: RunDetail): readonly Pair[] {
     ...(run.function_name ? [['function', run.function_name] as const] : []),
     ['task', run.task_id],
     ['state', run.state],
-    ['purpose', `${run.purpose}, ${run.mode}`],
+    ['purpose', run.purpose === 'run' ? `run, ${describeMode(run.mode)}` : run.purpose],
     ['command', run.command],
     ['input size', String(run.input_size)],
     ['node', run.node === null ? 'none yet' : `${run.node}, LLC domain ${run.domain}`],
@@ -97,7 +98,7 @@ function describe(run: RunDetail): readonly Pair[] {
     ...(run.priority === 0 ? [] : [['priority', String(run.priority)] as const]),
     ...(run.retried === 0 ? [] : [['retried', `${run.retried} times after its program failed`] as const]),
     ...(run.rival_of ? [['second attempt at', run.rival_of] as const] : []),
-    ...(run.race ? [['raced', describeRace(run.race)] as const] : []),
+    ...(run.race ? [['speculation', describeRace(run.race)] as const] : []),
     ...(run.requires.length === 0 ? [] : [['requires', run.requires.join(', ')] as const]),
     ...describeNeeds(run),
     ...(run.start_by === null ? [] : [['start by', run.start_by] as const]),

@@ -111,7 +111,7 @@ const COLUMNS: readonly Column<Schedule>[] = [
   { title: 'FUNCTION', value: (schedule) => schedule.function_name, cut: 'end' },
   { title: 'CRON', value: ({ cron }) => cron, cut: 'end' },
   { title: 'NEXT', value: nextOf },
-  { title: 'LAST RUN', value: ({ last_run: last }) => (last === null ? '' : (last.state ?? 'forgotten')) },
+  { title: 'LAST RUN', value: ({ last_run: last }) => (last === null ? '' : (last.state ?? 'expired')) },
 ];
 
 function nextOf({ paused, next_at: next }: Schedule): string {

@@ -143,11 +143,15 @@ function describe({ runs, recorded, replayed, otherwise }: Answer, flags: WhatIf
   const isSame = (flags.addNode ?? flags.removeNode ?? flags.moreWays ?? flags.policy) === undefined;
   const columns: readonly Column<Row>[] = [
     { title: plural(runs, 'run').toUpperCase(), value: ([name]) => name },
-    { title: 'WAS', value: ([, value, isRecorded]) => (isRecorded ? value(recorded) : ''), align: 'right' },
+    {
+      title: 'RECORDED',
+      value: ([, value, isRecorded]) => (isRecorded ? value(recorded) : ''),
+      align: 'right',
+    },
     { title: 'REPLAYED', value: ([, value]) => value(replayed), align: 'right' },
     ...(isSame
       ? []
-      : [{ title: 'OTHERWISE', value: ([, value]: Row) => value(otherwise), align: 'right' } as const]),
+      : [{ title: 'SCENARIO', value: ([, value]: Row) => value(otherwise), align: 'right' } as const]),
   ];
   const hint = isSame
     ? 'These are the nodes that there are: --add-node, --remove-node and --more-ways change them, and --policy who gets what.'

@@ -1,4 +1,4 @@
-# Alerts of a cluster, for Prometheus: `rule_files: [alerts.yml]`. The job is called fsched, as in docs/operations.md.
+# Prometheus alerting rules: `rule_files: [alerts.yml]`. The job is called fsched, as in docs/operations.md.
 groups:
   - name: fsched
     rules:
@@ -7,43 +7,43 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
-          description: 'Start it again. `fsched members` at another node says whether the cluster bears the loss of one more.'
+          summary: '{{ $labels.instance }} is down'
+          description: 'Restart the node. Run `fsched members` on another node to see how many voters are still up.'
       - alert: FschedNoMaster
         expr: max(fsched_is_master) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'The cluster has no master: nothing new is run'
-          description: 'Start the voters that are down. `fsched inspect HOST:8300` shows what one node knows without a master.'
+          summary: 'The cluster has no master: no new runs start'
+          description: 'Start the voters that are down. `fsched inspect HOST:8300` shows the local state of a node without a master.'
       - alert: FschedCutOff
         expr: fsched_master_known == 0 and on() max(fsched_is_master) == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not reach the master that others follow'
-          description: 'Look at the network between them, and at `fsched peers --api` of this node.'
+          summary: '{{ $labels.instance }} cannot reach the master'
+          description: 'Check the network between the node and the master, and run `fsched doctor` on the node.'
       - alert: FschedTrouble
         expr: fsched_troubles > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has something to be mended'
-          description: '`fsched status` and the health of the node say what, and how.'
+          summary: '{{ $labels.instance }} has health warnings'
+          description: '`fsched status` and /healthz on the node show each warning and its remedy.'
       - alert: FschedDiskLow
         expr: fsched_disk_free_bytes < 1.5 * fsched_disk_reserve_bytes
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B free'
-          description: 'Below its reserve it takes no runs and no uploads: free some space.'
+          description: 'Free some disk space. Below its reserve, the node rejects runs and uploads.'
       - alert: FschedRunsWait
         expr: max(fsched_longest_wait_seconds) > 600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'A run has waited for {{ $value | humanizeDuration }}'
-          description: '`fsched runs RUN` says what it waits for: ways, labels that no node has, or the limit of its tenant.'
+          description: '`fsched runs RUN` shows the reason, such as no free capacity, unmatched labels or a tenant quota.'
       - alert: FschedRunsFail
         expr: >-
           sum(rate(fsched_runs_ended_total{purpose="run",state=~"failed|timed_out"}[15m]))
@@ -51,19 +51,19 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the runs fail'
+          summary: '{{ $value | humanizePercentage }} of runs are failing'
           description: '`fsched runs --state failed` lists them.'
       - alert: FschedRunsLost
         expr: sum(increase(fsched_runs_ended_total{state="lost"}[15m])) > 0
         labels: { severity: critical }
         annotations:
           summary: 'Runs were lost'
-          description: 'Several nodes in turn could not carry them out. `fsched runs --state lost` lists them; submit them again.'
+          description: 'Repeated attempts to execute the runs were lost. `fsched runs --state lost` lists them; submit them again.'
       - alert: FschedAttemptsInVain
         expr: >-
           sum(rate(fsched_run_attempts_total[15m])) / sum(rate(fsched_runs_ended_total{state!="cancelled"}[15m])) > 1.5
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: 'A run takes {{ $value | humanize }} attempts'
-          description: 'Nodes stop, refuse, or programs fail and are tried again: `fsched events --type run-requeued` says why.'
+          summary: 'Runs average {{ $value | humanize }} attempts'
+          description: 'Nodes are stopping or rejecting runs, or failed programs are being retried. `fsched events --type run-requeued` shows why.'

@@ -4,7 +4,7 @@
  */
 
 import type { FastifyRequest } from 'fastify';
-import { explain, isValid } from '../../protocols/schema/check.ts';
+import { expected, isValid } from '../../protocols/schema/check.ts';
 import { DEFAULT_TENANT, isWithin, TenantName, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { QualifiedName } from '../master/names.ts';
 import { ApiError } from './errors.ts';
@@ -25,10 +25,7 @@ export function reachOf({ headers, principal }: FastifyRequest): Reach {
   const bound = principal?.tenant ?? null;
   if (asked === undefined) return { own: bound ?? DEFAULT_TENANT, within: bound };
   if (!isValid(TenantName, asked))
-    throw new ApiError(
-      'BAD_REQUEST',
-      `the header Fsched-Tenant ${explain(TenantName, asked).slice('the whole '.length)}`,
-    );
+    throw new ApiError('BAD_REQUEST', `the header Fsched-Tenant must be ${expected(TenantName)}`);
   if (bound !== null && !isWithin(asked, bound))
     throw new ApiError('FORBIDDEN', `the token is of the tenant ${bound}, and not of ${asked}`);
   return { own: asked, within: asked };

@@ -40,7 +40,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getIndex',
       tags: ['node'],
-      summary: 'Links',
+      summary: 'List the main endpoints',
       response: { 200: Index, ...localErrors() },
     },
     handler: async () => ({ name: 'fsched', version: VERSION, links }),
