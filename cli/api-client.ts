@@ -130,7 +130,7 @@ export class ApiClient {
       try {
         return JSON.parse(whole);
       } catch (cause) {
-        throw noNode(this.url, "its answer isn't JSON", cause);
+        throw noNode(this.url, "the response is not JSON", cause);
       }
     };
   }
@@ -145,7 +145,7 @@ export class ApiClient {
       throw this.explain(cause);
     });
     if (whole === null)
-      throw noNode(this.url, `its answer has more than ${MAX_ANSWER_BYTES} bytes, as none of a node has`);
+      throw noNode(this.url, `the response exceeds ${MAX_ANSWER_BYTES} bytes`);
     return whole;
   }
 
@@ -227,9 +227,9 @@ export class ApiClient {
     const { name, code, message }: NodeJS.ErrnoException =
       cause instanceof Error ? cause : new Error(String(cause));
     if (name === 'NotReadableError')
-      return new CliError(EXIT.USAGE, 'the file changed while it was sent; send it again', { cause });
+      return new CliError(EXIT.USAGE, "the file changed during the upload; upload it again", { cause });
     if (name === 'AbortError' || name === 'TimeoutError') {
-      const late = `${this.url} did not answer within ${this.#timeoutMs} ms; try again, or give --timeout`;
+      const late = `${this.url} did not respond within ${this.#timeoutMs} ms; try again, or raise --timeout`;
       return new CliError(EXIT.TIMED_OUT, late, { cause });
     }
     const untrusted = explainTls(code ?? '', message, this.#base);
@@ -237,11 +237,11 @@ export class ApiClient {
     // What a server by https does with what isn't TLS.
     const hint =
       code === 'ECONNRESET' && this.#base.protocol === 'http:'
-        ? '; is it https:// there, or the port of the mesh?'
+        ? "; it may need https://, or this may be the mesh port"
         : '';
     return new CliError(
       EXIT.UNREACHABLE,
-      `no node answers at ${this.url} (${code ?? message}${hint}); start one with "fsched start", or name another with --api URL`,
+      `cannot reach a node at ${this.url} (${code ?? message}${hint}); start one with "fsched start", or select another with --api URL`,
       { cause },
     );
   }
@@ -250,14 +250,14 @@ export class ApiClient {
 const noNode = (url: string, why: string, cause?: unknown) =>
   new CliError(
     EXIT.UNREACHABLE,
-    `what answers at ${url} is no fsched node (${why}); name a node with --api URL`,
+    `the server at ${url} is not an fsched node (${why}); select a node with --api URL`,
     { cause },
   );
 
 function parseBase(api: string): URL {
   const candidate = /^[a-z]+:\/\//i.test(api) ? api : `http://${api}`;
   if (!URL.canParse(candidate) || !['http:', 'https:'].includes(new URL(candidate).protocol)) {
-    throw new CliError(EXIT.USAGE, `--api: write a URL such as ${DEFAULT_API}, not ${JSON.stringify(api)}`);
+    throw new CliError(EXIT.USAGE, `--api: expected a URL such as ${DEFAULT_API}, not ${JSON.stringify(api)}`);
   }
   const url = new URL(candidate);
   url.search = '';
@@ -270,11 +270,11 @@ function explainTls(code: string, message: string, { href, hostname }: URL): str
   const url = href.replace(/\/$/, '');
   switch (code) {
     case 'CERT_HAS_EXPIRED':
-      return `the certificate of ${url} has expired: renew it there (or set the clock here)`;
+      return `the certificate of ${url} has expired: renew it, or correct this machine's clock`;
     case 'CERT_NOT_YET_VALID':
-      return `the certificate of ${url} is not valid yet: is the clock of this machine right?`;
+      return `the certificate of ${url} is not valid yet: check this machine's clock`;
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
-      return `the certificate of ${url} is for another name than ${hostname}: give a name that it has, with --api (${message})`;
+      return `the certificate of ${url} does not match the host name ${hostname}: use one of its names in --api (${message})`;
     case 'DEPTH_ZERO_SELF_SIGNED_CERT':
     case 'SELF_SIGNED_CERT_IN_CHAIN':
     case 'UNABLE_TO_VERIFY_LEAF_SIGNATURE':
@@ -282,9 +282,9 @@ function explainTls(code: string, message: string, { href, hostname }: URL): str
     case 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY':
     case 'CERT_SIGNATURE_FAILURE':
     case 'CERT_UNTRUSTED':
-      return `nobody whom this machine trusts vouches for the certificate of ${url} (${code}): give who does with --ca-file FILE`;
+      return `the certificate of ${url} is not trusted (${code}): pass its CA certificate with --ca-file FILE`;
     case 'EPROTO':
-      return `what answers at ${url} does not speak TLS as this program does (${message.split('\n')[0]}): is it http:// there?`;
+      return `TLS handshake with ${url} failed (${message.split('\n')[0]}): check whether the URL should use http://`;
     default:
       return null;
   }
@@ -295,10 +295,10 @@ function readCertificates(path: string): string {
   try {
     text = readSmallFileSync(path);
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, "--ca-file: the certificates can't be read", cause);
+    throw CliError.because(EXIT.USAGE, "--ca-file: cannot read the certificates", cause);
   }
   if (text.includes('-----BEGIN CERTIFICATE-----')) return text;
-  throw new CliError(EXIT.USAGE, `--ca-file: there is no certificate in PEM in ${path}`);
+  throw new CliError(EXIT.USAGE, `--ca-file: no PEM certificate in ${path}`);
 }
 
 const TOKEN_HINT = '; fsched reads its token from --api-token-file, FSCHED_API_TOKEN or FSCHED_DATA_DIR';

@@ -28,7 +28,7 @@ export interface ApiFlags {
 
 /** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient`: waits for its answer as long as it takes. */
 export function withApiOptions(command: Command, { patient = false } = {}): Command {
-  const timeout = new Option('--timeout <time>', 'how long to wait for an answer, such as 500ms or 30s');
+  const timeout = new Option('--timeout <time>', "request timeout, such as 500ms or 30s");
   return command
     .addOption(
       new Option('--api <url>', 'URL of any node, or a name from clusters.json')
@@ -37,27 +37,27 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
     )
     .option('--api-token-file <file>', 'file with the API token (see fsched token --help)')
     .addOption(
-      new Option('--ca-file <file>', 'certificates (PEM) that alone are trusted by https').env(
+      new Option('--ca-file <file>', "trust only these CA certificates (PEM) for HTTPS").env(
         'FSCHED_CA_FILE',
       ),
     )
     .addOption(
-      new Option('--tenant <name>', 'speak for this tenant, where the token is of none').env('FSCHED_TENANT'),
+      new Option('--tenant <name>', "act as this tenant (the token must have access to it)").env('FSCHED_TENANT'),
     )
     .addOption(patient ? timeout : timeout.default(QUERY_TIMEOUT))
-    .option('--json', 'print the JSON of the REST API');
+    .option('--json', "print the API response as JSON");
 }
 
 /** For what only looks: any node may answer, by what it knows. */
 export const withStaleOption = (command: Command): Command =>
-  command.option('--stale', 'as the asked node knows it, also while there is no master');
+  command.option('--stale', "read the node's local state, which may be stale; works without a master");
 
 /** `Age` of an answer that is older than can be told. */
 const UNKNOWN_AGE = 2 ** 31;
 
 function tellAge(seconds: number): void {
   const age = seconds >= UNKNOWN_AGE ? 'of unknown age' : `${seconds} s old`;
-  process.stderr.write(`(${age}: the cluster may have gone on since)\n`);
+  process.stderr.write(`(${age}: the cluster state may have changed)\n`);
 }
 
 /** @param onOldAnswer as in `ApiOptions`: given, old answers will do */
@@ -109,7 +109,7 @@ export function sizeBytes(flag: string, value: string): number {
  * milliseconds, and a wait of 30 must not end after 30 ms.
  */
 export function durationMs(flag: string, value: string): number {
-  if (readNumber(value).ok) throw usage(flag, `say in which unit: ${value}s or ${value}ms`);
+  if (readNumber(value).ok) throw usage(flag, `missing unit: use ${value}s or ${value}ms`);
   const parsed = parseDuration(1, 7 * 86_400_000)(value);
   if (!parsed.ok) throw usage(flag, parsed.error);
   warnIfAmbiguous(flag, 'TIME', value, parsed.value);
@@ -123,18 +123,18 @@ export const durationSeconds = (flag: string, value: string): number => duration
 export const maxSlowdownOption = (): Option =>
   new Option(
     '--max-slowdown <factor>',
-    'how much slower than with the whole cache it may be (default: 1.05)',
+    "maximum slowdown relative to having the whole cache (default: 1.05)",
   ).argParser((value) => {
     const factor = /^\d+(\.\d+)?$/.test(value) ? Number(value) : Number.NaN;
     if (factor >= 1 && factor <= 100) return factor;
-    throw usage('--max-slowdown', `write a factor from 1 to 100 such as 1.05, not ${JSON.stringify(value)}`);
+    throw usage('--max-slowdown', `expected a factor from 1 to 100 such as 1.05, not ${JSON.stringify(value)}`);
   });
 
 /** For programs that may run twice. */
 export const raceOption = (): Option =>
   new Option(
     '--race',
-    'carry it out on another node too if it takes much too long; the first to succeed counts',
+    "start a speculative attempt on another node if the run is unusually slow; the first success wins",
   );
 
 /** What runs need of their node beside ways. */
@@ -145,7 +145,7 @@ export interface NeedsFlags {
 
 export const withNeedsOptions = (command: Command): Command =>
   command
-    .option('--memory <size>', 'memory that is kept for a run, such as 2GiB; it may use no more')
+    .option('--memory <size>', "memory reservation and limit per run, such as 2GiB")
     .option(
       '--cpus <n>',
       'CPU reservation and limit of a run, such as 2 or 0.1 (default: 1 reserved, no limit)',
@@ -190,22 +190,22 @@ export interface UrgencyFlags extends NeedsFlags {
 /** The run options that schedules and triggers take too. */
 export const withRecurringOptions = (command: Command): Command =>
   withNeedsOptions(command)
-    .option('--time-limit <time>', 'end its program after so long, such as 10m')
-    .option('--priority <n>', 'of the runs of a tenant those with a higher one start first (default: 0)')
-    .option('--retries <n>', 'carry it out again, at most so often, when its program fails (default: 0)')
-    .option('--backoff <time>', 'wait so long before the first retry, twice as long each time (default: 1s)')
-    .option('--retry-on <statuses>', 'only after these exit statuses, or timeout: 75,timeout')
-    .option('--requires <labels...>', 'only on nodes that were started with these labels, such as gpu=a100')
-    .option('--prefers <labels...>', 'rather on nodes with these labels, if one has room')
-    .option('--spread', 'rather on a node with few other such runs of the function');
+    .option('--time-limit <time>', "time limit of each attempt, such as 10m")
+    .option('--priority <n>', "priority within the tenant; higher starts first (default: 0)")
+    .option('--retries <n>', "maximum retries after the program fails (default: 0)")
+    .option('--backoff <time>', "delay before the first retry, doubled for each further one (default: 1s)")
+    .option('--retry-on <statuses>', "exit codes (or timeout) that trigger a retry, such as 75,timeout")
+    .option('--requires <labels...>', "run only on nodes with these labels, such as gpu=a100")
+    .option('--prefers <labels...>', "prefer nodes with these labels, if one has capacity")
+    .option('--spread', "prefer the node with the fewest --spread runs of the function");
 
 export const withUrgencyOptions = (command: Command): Command =>
   withRecurringOptions(command)
-    .option('--start-by <when>', "don't start it later: after a time such as 10m, or at 2025-01-31T12:00:00Z")
-    .option('--finish-by <when>', 'end it then at the latest')
-    .option('--after <runs>', 'start it once these runs (ID,ID) have succeeded; cancel it if one fails')
-    .option('--after-any-end', 'start it then however they ended')
-    .option('--after-outputs', 'stage the output files of those runs in ./after/0, ./after/1, …');
+    .option('--start-by <when>', "start deadline, such as 10m or 2025-01-31T12:00:00Z")
+    .option('--finish-by <when>', "finish deadline, such as 1h or 2025-01-31T12:00:00Z")
+    .option('--after <runs>', "start after these runs (ID,ID) succeed; cancel the run if one fails")
+    .option('--after-any-end', "start even if an --after run does not succeed")
+    .option('--after-outputs', "stage the output files of the --after runs in ./after/0, ./after/1, …");
 
 /** As the fields of a request. */
 export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
@@ -228,7 +228,7 @@ export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
 /** Also one a line, as they are printed. A single one is no list, which nodes of older versions would refuse. */
 function runIds(flag: string, value: string): string | string[] {
   const [first, ...others] = value.match(/[^\s,]+/g) ?? [];
-  if (first === undefined) throw usage(flag, 'name at least one run by its id');
+  if (first === undefined) throw usage(flag, "expected at least one run id");
   return others.length === 0 ? first : [first, ...others];
 }
 
@@ -253,5 +253,5 @@ function anyWholeNumber(name: string, value: string): number {
 export function wholeNumber(name: string, value: string): number {
   const parsed = readInteger(value);
   if (parsed.ok && parsed.value >= 0) return parsed.value;
-  throw usage(name, `write a whole number such as 1000, not ${JSON.stringify(value)}`);
+  throw usage(name, `expected a whole number such as 1000, not ${JSON.stringify(value)}`);
 }

@@ -32,14 +32,14 @@ export function readToken(what: string, path: string): string {
   try {
     token = readSmallFileSync(path).trim();
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, `${what}: the token can't be read`, cause);
+    throw CliError.because(EXIT.USAGE, `${what}: cannot read the token`, cause);
   }
   return checkToken(`${what}: ${path}`, token);
 }
 
 function checkToken(what: string, token: string): string {
   if (/^[\x21-\x7e]+$/.test(token)) return token;
-  throw new CliError(EXIT.USAGE, `${what} must hold one token of printable ASCII characters`);
+  throw new CliError(EXIT.USAGE, `${what} must contain one token of printable ASCII characters`);
 }
 
 /**
@@ -61,7 +61,7 @@ async function tokenOfNodeHere(api: URL, environment: Environment): Promise<stri
   if (listeners?.length === 0) return null;
   if (listeners === null || stranger !== undefined) {
     note(
-      `the token in ${file} is not shown to what listens at ${api.host}: it runs as user ${stranger ?? 'unknown'}`,
+      `not sending the token in ${file} to ${api.host}: the server there runs as user ${stranger ?? 'unknown'}`,
     );
     return null;
   }

@@ -64,7 +64,7 @@ export class BenchmarkWatch implements AsyncDisposable {
 /** The curve so far of a benchmark's runs, in lines of at most 80 columns. */
 export function describeProgress(runs: readonly Run[]): readonly string[] {
   const measure = runs.find((run) => run.measure !== null)?.measure;
-  if (!measure) return ['running the program once by itself …'];
+  if (!measure) return ["running the program once without profiling …"];
   const seconds = new Map<number, number[]>();
   for (const run of runs) {
     // After a fall-back to another profiler the points of the first no longer count.
@@ -80,7 +80,7 @@ export function describeProgress(runs: readonly Run[]): readonly string[] {
   const now = at === undefined ? '' : `, now at ${plural(at, 'way')}`;
   const most = Math.max(1, ...points.map((point) => point.ways));
   return [
-    `by ${measure.profiler}, ways of ${formatBytes(measure.way_bytes)}: ${plural(executions, 'execution')}${now}`,
+    `profiler ${measure.profiler}, ${formatBytes(measure.way_bytes)} per way: ${plural(executions, 'execution')}${now}`,
     ...drawCurve(points, most),
   ];
 }

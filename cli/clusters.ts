@@ -31,11 +31,11 @@ export function knownCluster(api: string, environment: Environment): KnownCluste
     const json = parseJson(readSmallFileSync(path));
     if (!json.ok) throw new Error(`it ${json.error}`);
     if (Array.isArray(json.value.value))
-      throw new Error('write an object with one key per cluster, not an array');
+      throw new Error("expected an object with one key per cluster, not an array");
     clusters = json.value.value as typeof clusters;
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw CliError.because(EXIT.USAGE, `${path} can't be read`, cause);
+    throw CliError.because(EXIT.USAGE, `${path} cannot be read`, cause);
   }
   const found = Object.hasOwn(clusters ?? {}, api) ? clusters[api] : undefined;
   if (found === undefined) return null;
@@ -43,7 +43,7 @@ export function knownCluster(api: string, environment: Environment): KnownCluste
     const example = '{"api": "https://10.0.0.1:8200", "apiTokenFile": "token"}';
     throw new CliError(
       EXIT.USAGE,
-      `${path}: write for ${api} something like ${example}, of ${KEYS.join(', ')}`,
+      `${path}: invalid entry ${api}: expected an object such as ${example}; allowed keys: ${KEYS.join(', ')}`,
     );
   }
   const { apiTokenFile, caFile } = found;

@@ -32,8 +32,8 @@ export async function* followEvents(
         response.destroy();
         throw noEvents(client);
       }
-      response.setTimeout(SILENT_MS, () => response.destroy(new Error('it is silent')));
-      if (state === 'broken') tell(`${client.url} answers again`);
+      response.setTimeout(SILENT_MS, () => response.destroy(new Error("the event stream stalled")));
+      if (state === 'broken') tell(`reconnected to ${client.url}`);
       state = 'connected';
       for await (const { id, data } of readEventPieces(response)) {
         lastId = id ?? lastId;
@@ -48,7 +48,7 @@ export async function* followEvents(
       const failure = cause instanceof CliError ? cause : client.explain(cause);
       if (state === 'new' || !MENDS.has(failure.exitCode)) throw failure;
       if (state === 'connected')
-        tell(`${failure.message}; it is asked until it answers, and nothing is left out`);
+        tell(`${failure.message}; reconnecting, and resuming from the last event`);
       state = 'broken';
     }
     await delay(backOff(PAUSE, breaks++), null, { signal }).catch(() => null);
@@ -58,8 +58,8 @@ export async function* followEvents(
 const isOver = ({ url }: ApiClient, lastId: number): CliError =>
   new CliError(
     EXIT.REFUSED,
-    `${url} tells no more events; go on at a member with --api URL --after ${lastId}`,
+    `${url} ended the event stream; resume at a member with --api URL --after ${lastId}`,
   );
 
 const noEvents = ({ url }: ApiClient): CliError =>
-  new CliError(EXIT.NODE_FAILED, `what answers at ${url} sends no events; name a node with --api URL`);
+  new CliError(EXIT.NODE_FAILED, `the server at ${url} did not send an event stream; select a node with --api URL`);

@@ -16,7 +16,7 @@ export async function readEvent(
   const hint = jsonMistake(written);
   const problem =
     path === null
-      ? `write JSON such as '{"input_size": 1000}', or @FILE, not ${written}${hint === null ? '' : `; ${hint}`}`
+      ? `expected JSON such as '{"input_size": 1000}', or @FILE, not ${written}${hint === null ? '' : `; ${hint}`}`
       : `${path} ${text.error}`;
   throw new CliError(EXIT.USAGE, `${label}: ${problem}`);
 }

@@ -28,11 +28,11 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 export const EXIT_HELP = `Exit codes:
   0  ok                                    7  timed out
   1  the run, benchmark or demo failed     8  the node failed (5xx)
-  2  wrong usage or configuration         10  start: address in use
-  3  no node answers at --api             11  start: data directory in use
-  4  there is no master now               12  start: no permission
-  5  refused (4xx)                        13  start: failed otherwise
-  6  not found                            70  a mistake in fsched itself
+  2  invalid usage or configuration       10  start: address in use
+  3  cannot reach --api                   11  start: data directory in use
+  4  no master                            12  start: permission denied
+  5  rejected (4xx)                       13  start: other failure
+  6  not found                            70  internal error
                                          130  interrupted (143: terminated)`;
 
 /** Ends the program with `exitCode` after `message`, a clause in lower case that says what to do. */

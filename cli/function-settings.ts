@@ -30,8 +30,8 @@ export const withSettingsOptions = (command: Command): Command =>
     .option('--output <path>', 'collect this file or directory after each run; repeatable', collect)
     .option('--time-limit <time>', 'default time limit of its runs, such as 10m')
     .option('--grace <time>', 'time between SIGTERM and SIGKILL, such as 10s')
-    .option('--network', 'give it network access, on nodes that allow it')
-    .option('--no-network', 'deny it network access on all nodes');
+    .option('--network', "enable network access, on nodes that allow it")
+    .option('--no-network', "disable network access on all nodes");
 
 export const durationOrZero = (flag: string, text: string): number =>
   /^0(m?s)?$/.test(text) ? 0 : durationSeconds(flag, text);
@@ -80,6 +80,6 @@ function takeVariable(
   const at = written.indexOf('=');
   const variable = { name: written.slice(0, at), value: written.slice(at + 1) };
   if (at < 1 || !isValid(Variable, variable))
-    throw new CliError(EXIT.USAGE, `--env: write NAME=VALUE; a name has ${VARIABLE_RULE}`);
+    throw new CliError(EXIT.USAGE, `--env: expected NAME=VALUE; a name has ${VARIABLE_RULE}`);
   return { ...before, [variable.name]: variable.value };
 }

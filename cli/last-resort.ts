@@ -10,7 +10,7 @@ import { EXIT } from './exit-codes.ts';
 export function endOnMistakes(logger: Pick<Logger, 'error'>): void {
   process.on('uncaughtException', (error, origin) => {
     try {
-      logger.error({ err: error, origin }, 'the node ends: a mistake in fsched itself, please report it');
+      logger.error({ err: error, origin }, "the node is exiting after an internal error; please report this bug");
     } finally {
       process.exit(EXIT.INTERNAL);
     }

@@ -18,7 +18,7 @@ const MOST_AT_ONCE = 1000;
 
 /** Every id begins with nothing at all: a variable of a script that isn't set would name the only one there is. */
 function refuseEmpty(what: string, wanted: string): void {
-  if (wanted === '') throw new CliError(EXIT.USAGE, `an empty id names none of the ${what}: write one`);
+  if (wanted === '') throw new CliError(EXIT.USAGE, `the id is empty: specify one of the ${what}`);
 }
 
 /** The only one that fits, or null where none does. Throws a usage error for several, and for an empty id. */
@@ -26,18 +26,18 @@ export function onlyOne<T>(
   what: string,
   wanted: string,
   candidates: readonly T[],
-  advice = 'write more of the id',
+  advice = "use a longer id prefix",
 ): T | null {
   refuseEmpty(what, wanted);
   if (candidates.length <= 1) return candidates[0] ?? null;
-  throw new CliError(EXIT.USAGE, `${candidates.length} ${what} fit ${JSON.stringify(wanted)}: ${advice}`);
+  throw new CliError(EXIT.USAGE, `${candidates.length} ${what} match ${JSON.stringify(wanted)}: ${advice}`);
 }
 
 /** By its name, its peer id or the beginning of that. */
 export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: readonly T[], wanted: string): T {
   const named = members.filter(({ id, name }) => id === wanted || name === wanted);
   const fitting = named.length > 0 ? named : members.filter(({ id }) => id.startsWith(wanted));
-  const member = onlyOne('members', wanted, fitting, 'write the peer id; "fsched members" lists them');
+  const member = onlyOne('members', wanted, fitting, "use the peer id; \"fsched members\" lists them");
   if (member !== null) return member;
   throw new CliError(
     EXIT.NOT_FOUND,
@@ -112,7 +112,7 @@ export async function findTask(client: ApiClient, wanted: string): Promise<Task>
     EXIT.NOT_FOUND,
     elsewhere
       ? `${missing} in tenant ${tenant}: to use the one in tenant ${tenantOf(elsewhere)}, give --tenant ${tenantOf(elsewhere)}`
-      : `${missing}: "fsched task list" lists them, "fsched task upload FILE" makes one`,
+      : `${missing}: "fsched task list" lists them, "fsched task upload FILE" creates one`,
   );
 }
 

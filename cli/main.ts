@@ -25,7 +25,7 @@ function report(error: unknown): number {
   else if (process.argv.includes('--json'))
     process.stderr.write(`${printableJson(JSON.stringify(toJson(error)))}\n`);
   else if (isExpected && error.exitCode === EXIT.FAILED) noteLines(error.message);
-  else note(isExpected ? error.message : `unexpected: ${messageOf(error)} (FSCHED_DEBUG=1 shows where)`);
+  else note(isExpected ? error.message : `internal error: ${messageOf(error)} (set FSCHED_DEBUG=1 for a stack trace)`);
   return isExpected ? error.exitCode : EXIT.INTERNAL;
 }
 

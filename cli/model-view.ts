@@ -32,7 +32,7 @@ export function describeModel(model: Model): readonly string[] {
   return [
     ...formatPairs([
       ['model', `${model.model}, version ${model.version}`],
-      ['what it is', model.description],
+      ["description", model.description],
       ['generosity', figure(model.generosity)],
       ['current', describeCurrent(model)],
       ['training', describeTraining(model.training)],
@@ -40,7 +40,7 @@ export function describeModel(model: Model): readonly string[] {
     ...(model.versions.length === 0 ? [] : ['', ...formatTable(model.versions, versions)]),
     ...(model.dropped.length === 0
       ? []
-      : ['', 'Dropped, because they were no better:', ...formatTable(model.dropped, SCORES)]),
+      : ['', "Rejected candidates (no improvement):", ...formatTable(model.dropped, SCORES)]),
     '',
     ...formatTable(model.nodes, [
       { title: 'NODE', value: (node) => node.name, cut: 'end' },
@@ -53,9 +53,9 @@ export function describeModel(model: Model): readonly string[] {
 
 function describeCurrent({ current, nodes }: Model): string {
   const holding = nodes.filter(({ version }) => (version ?? 0) === current).length;
-  const what = current === 0 ? 'what the program ships with' : `version ${current}`;
+  const what = current === 0 ? "bundled with fsched" : `version ${current}`;
   const held =
-    holding === nodes.length ? 'held by every node' : `held by ${holding} of ${nodes.length} nodes`;
+    holding === nodes.length ? "loaded on every node" : `loaded on ${holding} of ${nodes.length} nodes`;
   return `${what}, ${held}`;
 }
 
@@ -77,7 +77,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ['allowed', `${explained.max_slowdown.toFixed(2)}x`],
   ];
   if (explained.expected_slowdown !== null && explained.at_most !== null) {
-    const atMost = `surely at most ${explained.at_most.toFixed(2)}x`;
+    const atMost = `upper bound ${explained.at_most.toFixed(2)}x`;
     pairs.push(['slowdown', `${explained.expected_slowdown.toFixed(2)}x expected, ${atMost}`]);
   }
   if (seconds !== null)
@@ -91,7 +91,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ['model', `${model.name}${version}`],
     ['evidence', describeEvidence(explained)],
   );
-  if (explained.calibration != null) pairs.push(['a miss', describePrice(explained.calibration)]);
+  if (explained.calibration != null) pairs.push(["miss cost", describePrice(explained.calibration)]);
   if (drift !== null) pairs.push(['drift', `since ${drift.since} ${drift.message}`]);
   const head = `${explained.function} at input size ${explained.input_size}`;
   const drawn = drawExplanation(explained);
@@ -99,15 +99,15 @@ export function describeExplanation(explained: Explanation): readonly string[] {
 }
 
 function describePrice({ price, aim, runs }: NonNullable<Explanation['calibration']>): string {
-  const aimed = `aims at ${Math.round(aim * 100)} % of the slowdown allowed`;
-  if (runs === 0) return `no runs in held ways tell what it costs; ${aimed}`;
-  return `costs ${figure(price)} times what was simulated, by ${plural(runs, 'run')}; ${aimed}`;
+  const aimed = `targets ${Math.round(aim * 100)} % of the allowed slowdown`;
+  if (runs === 0) return `not calibrated (no runs with enforced ways); ${aimed}`;
+  return `${figure(price)} times the simulated cost, from ${plural(runs, 'run')}; ${aimed}`;
 }
 
 function describeEvidence({ measured }: Explanation): string {
   const parts = measured.map(({ input_size, profiler, origin, points, weight }) => {
-    const what = origin === 'benchmark' ? profiler : profiler === 'run' ? 'runs in held ways' : 'runs';
-    const counts = weight < 1 ? `, counts ${percent(weight)}` : '';
+    const what = origin === 'benchmark' ? profiler : profiler === 'run' ? "runs with enforced ways" : 'runs';
+    const counts = weight < 1 ? `, weight ${percent(weight)}` : '';
     return `${plural(points.length, 'point')} at ${input_size} by ${what}${counts}`;
   });
   return parts.join('; ') || 'nothing';

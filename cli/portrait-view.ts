@@ -45,7 +45,7 @@ function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry)
 
 /** A shim of pyenv or asdf starts some thirty programs before the one that is meant. */
 const inWords = ({ count, mostly, share }: ProcessCensus): string =>
-  `${count}, each with the cache for itself; ${Math.round(share * 100)} % of the work is ${mostly}; if that isn't what you mean, name the interpreter itself`;
+  `${count}, each simulated with its own cache; ${Math.round(share * 100)} % of the work is ${mostly}; to exclude a wrapper, run the interpreter directly`;
 
 const stepInWords = ({ toBytes, before, after }: Portrait['steps'][number]): string =>
   `${times(before)} to ${times(after)} by ${formatBytes(toBytes)}`;

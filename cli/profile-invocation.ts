@@ -99,7 +99,7 @@ async function taskInvocation({ operands, sizes }: Arguments, environment: Envir
   const found = await resolveProgram(name, searchPathOf(environment), process.cwd());
   if (!found.ok) throw new CliError(EXIT.USAGE, found.error.message);
   await access(file).catch((error: unknown) => {
-    throw misuse(`${file} can't be read: ${messageOf(error)}`);
+    throw misuse(`${file} cannot be read: ${messageOf(error)}`);
   });
   const runs = [...new Set([first, ...sizes])].map((inputSize) => ({
     inputSize,

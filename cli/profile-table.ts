@@ -15,7 +15,7 @@ export function plotProfile(profile: Profile): readonly string[] {
 
 export function describeProfile(profile: Profile): readonly string[] {
   const slowest = Math.max(...profile.points.map(timeOf), Number.MIN_VALUE);
-  const head = `input size ${profile.input_size}, by ${profile.profiler}, of ${profile.ways} ways × ${formatBytes(profile.way_bytes)}:`;
+  const head = `input size ${profile.input_size}, profiler ${profile.profiler}, ${profile.ways} ways × ${formatBytes(profile.way_bytes)}:`;
   return [
     head,
     ...((profile.calls ?? 0) > 1 ? [`(one warm call of ${profile.calls}, without start-up)`] : []),

@@ -12,7 +12,7 @@ export interface SecretFlags {
 export const secretOption = (): Option =>
   new Option(
     '--secret <name=file>',
-    'a secret for the program, in a file NAME of the directory FSCHED_SECRETS_DIR; - for FILE reads standard input; may be repeated',
+    "pass a secret as the file $FSCHED_SECRETS_DIR/NAME; FILE - reads standard input; repeatable",
   ).argParser((value: string, before: readonly string[] = []) => [...before, value]);
 
 /** As REST takes them; undefined without any. */
@@ -25,12 +25,12 @@ export async function readSecrets({
     const [, name, file] = /^([^=]*)=(.+)$/s.exec(written) ?? [];
     // Not repeated: whoever gets the form wrong may have written the secret itself.
     if (name === undefined || file === undefined)
-      throw new CliError(EXIT.USAGE, '--secret: write NAME=FILE, where FILE holds the secret');
+      throw new CliError(EXIT.USAGE, "--secret: expected NAME=FILE, where FILE contains the secret");
     if (!isValid(SecretName, name))
       throw new CliError(EXIT.USAGE, `--secret: a name is ${SECRET_NAME_RULE}; write NAME=FILE`);
     if (files.has(name)) throw new CliError(EXIT.USAGE, `--secret: ${name} is given more than once`);
     if (file === '-' && [...files.values()].includes('-'))
-      throw new CliError(EXIT.USAGE, '--secret: standard input holds one secret: give the others by files');
+      throw new CliError(EXIT.USAGE, "--secret: only one secret can come from standard input: use files for the others");
     files.set(name, file);
   }
   const secrets: Record<string, string> = {};
@@ -42,7 +42,7 @@ async function readSecret(name: string, file: string): Promise<Buffer> {
   try {
     return await (file === '-' ? readStandardInput() : readSmallBytes(file, { maxBytes: MAX_SECRET_BYTES }));
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, `--secret ${name}: its file can't be read`, cause);
+    throw CliError.because(EXIT.USAGE, `--secret ${name}: cannot read the file`, cause);
   }
 }
 
@@ -52,7 +52,7 @@ async function readStandardInput(): Promise<Buffer> {
   let size = 0;
   for await (const piece of process.stdin) {
     size += piece.length;
-    if (size > MAX_SECRET_BYTES) throw new Error(`it has more than ${MAX_SECRET_BYTES} bytes`);
+    if (size > MAX_SECRET_BYTES) throw new Error(`it exceeds ${MAX_SECRET_BYTES} bytes`);
     pieces.push(piece);
   }
   return Buffer.concat(pieces);

@@ -55,8 +55,8 @@ export async function untilInterrupted<T>(
     const id = await Promise.race([findRun().catch(() => null), late]);
     note(
       id === null
-        ? 'interrupted; the run goes on if the node had taken it: "fsched runs" lists it, "fsched cancel RUN" ends it'
-        : `interrupted; run ${id} goes on: "fsched logs ${id}" follows it, "fsched cancel ${id}" ends it`,
+        ? "interrupted; the run continues if the node accepted it: \"fsched runs\" lists it, \"fsched cancel RUN\" stops it"
+        : `interrupted; run ${id} continues: "fsched logs ${id}" follows it, "fsched cancel ${id}" stops it`,
     );
     process.exit(exitCodeOf(signal));
   });

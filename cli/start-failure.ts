@@ -21,36 +21,36 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
     ? [urls ? '--function-urls' : '--rest', formatHostPort(urls ?? config.rest)]
     : ['--listen', config.listen.join(' or ')];
   if (find('EADDRINUSE')) {
-    const advice = `give another port with ${flag} (0: any free one)`;
+    const advice = `choose another port with ${flag} (0: any free port)`;
     return explain(
       EXIT.ADDRESS_IN_USE,
       `the address ${address} is in use, perhaps by another node: ${advice}`,
     );
   }
   if (find('LEVEL_LOCKED', 'LOCKED', 'DATA_DIR_LOCKED')) {
-    const advice = 'stop that one, or give another with --data-dir';
+    const advice = "stop that node, or choose another directory with --data-dir";
     return explain(
       EXIT.DATA_DIR_IN_USE,
       `the data directory ${config.dataDir} is in use by another node: ${advice}`,
     );
   }
   if (find('EADDRNOTAVAIL', 'ENOTFOUND')) {
-    const advice = `give one of its own with ${flag}`;
+    const advice = `choose a local address with ${flag}`;
     return explain(EXIT.START_FAILED, `this machine has no address ${address}: ${advice}`);
   }
   // What of its path isn't there can't be made, as in /proc, or stands below a file.
   const absent = find('ENOENT', 'ENOTDIR')?.path ?? null;
   if (absent !== null && `${config.dataDir}/`.startsWith(`${absent}/`)) {
-    const advice = 'give another with --data-dir';
-    return explain(EXIT.START_FAILED, `no directory ${config.dataDir} can be made: ${advice}`);
+    const advice = "choose another with --data-dir";
+    return explain(EXIT.START_FAILED, `cannot create the directory ${config.dataDir}: ${advice}`);
   }
   const permission = find('EACCES', 'EPERM', 'EROFS');
-  if (permission === undefined) return CliError.because(EXIT.START_FAILED, "the node can't start", error);
+  if (permission === undefined) return CliError.because(EXIT.START_FAILED, "the node cannot start", error);
   if (isRest || find('LISTEN')) {
-    const advice = `give a port above 1023 with ${flag}`;
+    const advice = `choose a port above 1023 with ${flag}`;
     return explain(EXIT.NO_PERMISSION, `no permission to listen on ${address}: ${advice}`);
   }
-  const advice = 'let this user read and write there, or give another with --data-dir';
+  const advice = "grant this user read and write access, or choose another directory with --data-dir";
   return explain(EXIT.NO_PERMISSION, `no permission for ${permission.path ?? config.dataDir}: ${advice}`);
 }
 

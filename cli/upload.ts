@@ -43,10 +43,10 @@ export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
 /** The blob of a file says only that it can't be read, and not why. */
 export async function checkReadable(file: string): Promise<void> {
   const refuse = (cause: unknown): never => {
-    throw CliError.because(EXIT.USAGE, "the file can't be read", cause);
+    throw CliError.because(EXIT.USAGE, "cannot read the file", cause);
   };
   // Before it is opened: a FIFO would wait for somebody who writes.
   if (!(await stat(file).catch(refuse)).isFile())
-    throw new CliError(EXIT.USAGE, `${file} is no file: give the path of one regular file`);
+    throw new CliError(EXIT.USAGE, `${file} is not a file: give the path of one regular file`);
   await access(file, constants.R_OK).catch(refuse);
 }

@@ -26,7 +26,7 @@ const MEANINGS: readonly (readonly [string, string])[] = [
   [RESERVE, 'reserve'],
   [POOL, 'shared pool'],
   [FOREIGN, 'other programs'],
-  [IO, 'filled by I/O too'],
+  [IO, "shared with I/O"],
   [FREE, 'free'],
 ];
 
@@ -56,7 +56,7 @@ export function drawWays(
     const name = truncate(printable(node.name), NAME_WIDTH, 'end');
     const label = `${name}${' '.repeat(NAME_WIDTH - displayWidth(name))}`;
     if (!node.alive) return [`${label} down`];
-    if (node.llc.length === 0) return [`${label} nothing is known of its cache yet`];
+    if (node.llc.length === 0) return [`${label} no cache information yet`];
     return node.llc.flatMap((domain, index) => {
       const start = `${index === 0 ? label : ' '.repeat(NAME_WIDTH)} LLC ${String(domain.id).padEnd(3)}`;
       return drawDomain(start, domain, numbers, style);
@@ -148,9 +148,9 @@ function describeRun({ hold, ways, mask, occupancy_bytes: occupancyBytes }: Draw
   const held: Record<Hold, string> = {
     partition: plural(ways, 'way') + (spare > 0 ? ` and ${spare} spare` : ''),
     pool: `in the shared pool (${plural(ways, 'way')})`,
-    counted: `${plural(ways, 'way')} counted`,
+    counted: `${plural(ways, 'way')} accounted`,
   };
-  const filled = occupancyBytes === null ? '' : `, ${formatBytes(occupancyBytes)} filled`;
+  const filled = occupancyBytes === null ? '' : `, ${formatBytes(occupancyBytes)} occupied`;
   return held[hold] + filled;
 }
 
@@ -161,8 +161,8 @@ function countBits(mask: number): number {
 /** Who draws partitions that nothing holds. */
 function unheld(nodes: readonly DrawnNode[], width: number): readonly string[] {
   const reasons = [
-    ['emulated', 'emulated, so nothing is held'],
-    ['unenforced', 'no cache allocation, ways are only counted'],
+    ['emulated', "emulated, so ways are not enforced"],
+    ['unenforced', "no cache allocation, ways are only accounted"],
   ] as const;
   return reasons.flatMap(([enforcement, reason]) => {
     const names = nodes.filter((node) => node.enforcement === enforcement && domainsOf(node).length > 0);

@@ -26,19 +26,19 @@ export type ArrayItemPage = {
 
 export type ArrayList = {
   arrays: Array<ArrayStatus>;
-  /** How many there are on all pages. */
+  /** Total number of entries across all pages. */
   total: number;
   next: string | null;
 };
 
 export type ArrayRequest = {
-  /** Name of the function: its newest task is run, or the one of NAME@VERSION. */
+  /** Function to run: NAME for the newest version, or NAME@VERSION. */
   function_name: string;
   /** With `range`: an object, to which `array_index` is added. */
   parameters?: unknown | undefined;
-  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
   max_slowdown?: number | undefined;
-  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -58,7 +58,7 @@ export type ArrayRequest = {
   backoff_seconds?: number | undefined;
   /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
   retry_on?: Array<number | "timeout"> | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
@@ -188,17 +188,17 @@ export type ArrayUpload = {
 export type AuditTrail = {
   entries: Array<{
     at: string;
-    /** Who did it. */
+    /** The caller that performed the action. */
     who: string;
     token_id: string | null;
-    /** Peer id of the node that was asked. */
+    /** Peer id of the node that received the request. */
     node: string;
-    /** What was done, such as `DELETE /cluster/workers/:id`. */
+    /** The action, such as `DELETE /cluster/workers/:id`. */
     action: string;
-    /** To what. */
+    /** The target of the action. */
     subject: string;
   }>;
-  /** How many there are on all pages. */
+  /** Total number of entries across all pages. */
   total: number;
   next: string | null;
 };
@@ -208,7 +208,7 @@ export type Batch = {
 };
 
 export type BatchAnswer = {
-  /** In the order of the request: the run that was made, or why there is none. */
+  /** In request order: each created run, or the reason it was rejected. */
   runs: Array<{
     run_id: string;
     state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
@@ -219,7 +219,7 @@ export type Benchmark = {
   message: string;
   exec_time: {
     input_size: number;
-    /** Mean time with the most ways (by cachegrind: estimated, of a machine of 1 GHz): whole "850us", "1.5ms" or "15ms", "1.234s". */
+    /** Mean time with the most ways, such as "850us", "15ms" or "1.234s". With cachegrind it is an estimate for a 1 GHz machine. */
     time: string;
   };
 };
@@ -234,7 +234,7 @@ export type BenchmarkRequest = {
   command?: string | undefined;
   /** Id of the task. */
   task_id: string;
-  /** Size of the input, handed to the program as its last argument. Old clients may send it as a string of digits. */
+  /** Input size, passed to the program as its last argument. Old clients may send it as a string of digits. */
   input_size?: number | string | undefined;
   /** The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given. */
   parameters?: unknown | undefined;
@@ -256,21 +256,21 @@ export type BenchmarkRequest = {
   outputs?: Array<string> | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
-  /** The instrument: time in real partitions, a simulated cache, or mere time, which says nothing about cache. auto takes the first of these that a node can do. */
+  /** Measurement method. resctrl: timing in real cache partitions. cachegrind: cache simulation. wallclock: timing only, with no cache information. auto: the first of these that a node supports. */
   profiler?: "auto" | "resctrl" | "cachegrind" | "wallclock" | undefined;
-  /** How often it may be executed at most, after a first time that is not measured. The model then says which way counts tell the most. Left out: as often as it takes to know the curve. */
+  /** Maximum measured executions, after one unmeasured execution. The model selects the most informative way counts. Default: as many as the curve needs. */
   executions?: number | undefined;
 };
 
 export type BriefHealth = {
-  /** Whether this node knows a master; disk_full: it takes no run and no upload; removed: it is no member any more. */
+  /** Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master. */
   status: "ok" | "no_master" | "disk_full" | "removed";
 };
 
 export type Caller = {
-  /** Name of the token, of the user or of the node. */
+  /** Name of the token, user or node. */
   who: string;
-  /** What it may do. */
+  /** The caller's permissions. */
   scope: "read" | "submit" | "operate" | "admin";
   tenant: string | null;
 };
@@ -281,9 +281,9 @@ export type CancelAnswer = {
     state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
   } | {
     run_id: string;
-    /** What is wrong and what to do. */
+    /** Human-readable problem and remedy. The wording can change between releases. */
     message: string;
-    /** For programs; none changes its meaning. */
+    /** Stable, machine-readable error code. */
     code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
   }>;
 };
@@ -294,7 +294,7 @@ export type CancelRequest = {
 
 export type ChangedLogLevel = {
   id: string;
-  /** How much a node writes into its log. */
+  /** Log level of a node. */
   level: "silent" | "error" | "warn" | "info" | "debug";
 };
 
@@ -320,14 +320,14 @@ export type Cluster = {
     state: "healthy" | "degraded";
     reasons: Array<string>;
   };
-  /** How often each table has changed. */
+  /** Number of changes to each replicated table. */
   versions: {
     members: number;
     tasks: number;
     profiles: number;
     runs: number;
     models: number;
-    /** Times of runs as evidence of their tasks. */
+    /** Number of changes to the recorded run times. */
     observations: number;
   };
   queued: number;
@@ -337,7 +337,7 @@ export type Cluster = {
 export type DeletedTask = {
   task_id: string;
   name: string;
-  /** Ids of the runs that were cancelled for it. */
+  /** Ids of the runs that the deletion cancelled. */
   cancelled_runs: Array<string>;
 };
 
@@ -349,9 +349,9 @@ export type DeployProgress = {
 export type DeployRequest = {
   /** Hash of the code, as POST /files returned it. */
   sha256: string;
-  /** Name of that file. A .zip, .tar, .tar.gz or .tgz is unpacked. */
+  /** Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked. */
   file_name: string;
-  /** Default: the file name without its extension. */
+  /** Function name. Default: the file name without its extension. */
   name?: string | undefined;
   /** Module and function, such as app.handler. Default: the only candidate. */
   handler?: string | undefined;
@@ -385,13 +385,13 @@ export type DeployRequest = {
   idle_timeout_seconds?: number | undefined;
   /** Environment variables. Anyone who can read the function can see them. */
   environment?: { [key: string]: string } | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
-  /** So many runs of its function there are at a time at most, in the whole cluster. */
+  /** Cluster-wide limit on concurrent runs of the function. */
   max_running?: number | undefined;
-  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
@@ -400,7 +400,7 @@ export type DeployRequest = {
 export type Deployment = {
   /** Id of the task. */
   task_id: string;
-  /** Function name; the newest task with a name wins. */
+  /** Function name. It resolves to the newest task with that name. */
   name: string;
   file_name: string;
   /** SHA-256 of the bytes, in hexadecimal. */
@@ -409,14 +409,14 @@ export type Deployment = {
   size: number;
   command: string | null;
   created_at: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   entry: string | null;
-  /** Variables that each run finds in its environment, shown to whoever may see the task. A name has letters, digits and "_", no digit first, and neither FSCHED_ nor LD_; 32 KiB together. */
+  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
   environment: { [key: string]: string };
-  /** Names of its secrets. */
+  /** Secret names. */
   secrets: Array<string>;
-  /** So many processes stand ready on each node that ran it lately. */
+  /** Pre-warmed processes on each node that recently ran the task. */
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
@@ -429,7 +429,7 @@ export type Deployment = {
       runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
-      /** Name of the function in that module. */
+      /** Name of the function in the handler's module. */
       name: string;
     } | null;
     /** Installed dependencies, one entry per platform. */
@@ -470,7 +470,7 @@ export type Deployment = {
     /** Time without calls until an instance stops. */
     idle_timeout_seconds?: number | undefined;
   } | undefined;
-  /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
+  /** Version of the function, as used in NAME@VERSION. */
   version: number;
   /** False if the newest version already had this code and these settings. */
   created: boolean;
@@ -482,14 +482,14 @@ export type Deployment = {
 };
 
 export type Domain = {
-  /** Id of an LLC domain of its node. */
+  /** Id of an LLC domain within a node. */
   id: number;
   /** Ids of CPUs. */
   cpus: Array<number>;
   /** Ways of last-level cache. */
   ways: number;
   free_ways: number;
-  /** Bytes of one way. */
+  /** Size of one way in bytes. */
   way_bytes: number;
   /** Private L2 cache per core. Absent if unknown. */
   l2_bytes?: number | undefined;
@@ -497,20 +497,20 @@ export type Domain = {
   inclusive?: boolean | undefined;
   /** Physical cores. Absent if each CPU is a core. */
   cores?: number | undefined;
-  /** Where ways are that no single run holds: bit n is way n. */
+  /** Bit masks of the ways that belong to no single run. Bit n is way n. */
   masks: {
-    /** Of everything that isn't ours. */
+    /** Ways reserved for processes outside fsched. */
     reserve: number;
-    /** Of other programs that use resctrl. */
+    /** Ways allocated by other programs that use resctrl. */
     foreign: number;
-    /** That I/O devices fill too. */
+    /** Ways shared with I/O devices. */
     io: number;
-    /** Of the runs that share; 0 while there are none. */
+    /** Ways of the shared pool; 0 while it has no runs. */
     pool: number;
   };
-  /** The fewest ways that a run can be lent there. */
+  /** Minimum ways that the domain can allocate to a run. */
   min_ways: number;
-  /** The most partitions that its CLOSIDs allow at once. Absent without cache allocation. */
+  /** Maximum simultaneous partitions, limited by CLOSIDs. Absent without cache allocation. */
   partitions?: number | undefined;
   occupancy_bytes: number | null;
   pool_bandwidth_percent: number | null;
@@ -519,15 +519,15 @@ export type Domain = {
     run_id: string;
     /** Number of the attempt, from 1. */
     attempt: number;
-    /** Id of an LLC domain of its node. */
+    /** Id of an LLC domain within a node. */
     domain: number;
-    /** That it counts for. */
+    /** Ways accounted to the run. */
     ways: number;
-    /** What a run has its ways by, or on an emulated node would have: a partition of its own (which it may share with others when there are too few ways for all), a place in the shared pool, or accounts alone. */
+    /** How the run's ways are allocated (or emulated): a partition, which may be shared when ways are scarce; the shared pool; or accounting only. */
     hold: "partition" | "pool" | "counted";
     mask: number | null;
     occupancy_bytes: number | null;
-    /** Whether it gains from cache; if not it takes its share of a pool. */
+    /** Whether the run benefits from dedicated cache. If not, it uses the shared pool. */
     sensitive: boolean;
     /** True for a best-effort run that shares allocated ways and counts for none itself. */
     overcommitted?: boolean | undefined;
@@ -535,7 +535,7 @@ export type Domain = {
 };
 
 export type DrainRequest = {
-  /** Whether it gets no new runs and hands leadership over. */
+  /** A drained node accepts no new runs and transfers leadership. */
   drained: boolean;
 };
 
@@ -546,7 +546,7 @@ export type Drained = {
 
 export type Event = {
   type: "run-queued";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -554,12 +554,12 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
 } | {
   type: "run-placed";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -567,7 +567,7 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
@@ -575,13 +575,13 @@ export type Event = {
   node_name: string | null;
   /** Number of the attempt, from 1. */
   attempt: number;
-  /** Id of an LLC domain of its node. */
+  /** Id of an LLC domain within a node. */
   domain: number;
   /** Ways of last-level cache. */
   ways: number;
 } | {
   type: "run-started";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -589,7 +589,7 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
@@ -599,7 +599,7 @@ export type Event = {
   attempt: number;
 } | {
   type: "run-requeued";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -607,7 +607,7 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
@@ -615,11 +615,11 @@ export type Event = {
   node_name: string | null;
   /** Number of the attempt, from 1. */
   attempt: number;
-  /** Why the attempt came to nothing. */
+  /** Why the attempt failed. */
   reason: string;
 } | {
   type: "run-raced";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -627,18 +627,18 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
-  /** For so long it had had its place. */
+  /** Seconds since the first attempt was placed. */
   after_seconds: number;
   expected_seconds: number;
 } | {
   type: "run-ended";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the run. */
@@ -646,7 +646,7 @@ export type Event = {
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   purpose: "run" | "benchmark" | "build";
   node: string | null;
@@ -659,46 +659,46 @@ export type Event = {
   error: string | null;
 } | {
   type: "task-uploaded";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   /** Bytes. */
   size: number;
 } | {
   type: "task-benchmarked";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
   /** The libp2p peer id of a node. */
   node: string;
   node_name: string | null;
-  /** Size of the input, handed to the program as its last argument. */
+  /** Input size, passed to the program as its last argument. */
   input_size: number;
-  /** The instrument. */
+  /** Measurement method. */
   profiler: "resctrl" | "cachegrind" | "wallclock";
 } | {
   type: "task-deleted";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** Id of the task. */
   task_id: string;
   function_name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant?: string | undefined;
 } | {
   type: "member-joined";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** The libp2p peer id of a node. */
@@ -706,7 +706,7 @@ export type Event = {
   node_name: string | null;
 } | {
   type: "member-left";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** The libp2p peer id of a node. */
@@ -714,7 +714,7 @@ export type Event = {
   node_name: string | null;
 } | {
   type: "member-drained";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** The libp2p peer id of a node. */
@@ -722,7 +722,7 @@ export type Event = {
   node_name: string | null;
 } | {
   type: "member-undrained";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** The libp2p peer id of a node. */
@@ -730,7 +730,7 @@ export type Event = {
   node_name: string | null;
 } | {
   type: "master-changed";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
   /** The libp2p peer id of a node. */
@@ -740,24 +740,24 @@ export type Event = {
   term: number;
 } | {
   type: "model-changed";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
-  /** Of the predictor's weights; 0: as shipped. */
+  /** Model version; 0 is the bundled model. */
   version: number;
 } | {
   type: "events-missed";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
-  /** The id that was asked for. */
+  /** The event id that the client asked to start after. */
   after: number;
 } | {
   type: "events-ended";
-  /** Index of its entry in the log: the same at every node, and greater for what came later. */
+  /** Index of the event's log entry. Ids increase, and are the same on every node. */
   id: number;
   at: string | null;
-  /** Why that is. */
+  /** Why the stream ended. */
   reason: string;
 };
 
@@ -765,9 +765,9 @@ export type Explanation = {
   task_id: string;
   function: string;
   input_size: number;
-  /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
+  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
-  /** That a run would want now. */
+  /** Ways that a run would request now. */
   ways: number;
   needed: number | null;
   why: string;
@@ -775,7 +775,7 @@ export type Explanation = {
   at_most: number | null;
   max_slowdown: number;
   generosity: number;
-  /** That the ways are of: the largest of the cluster. */
+  /** The cache geometry that the prediction assumes. */
   cache: {
     ways: number;
     way_bytes: number;
@@ -789,20 +789,20 @@ export type Explanation = {
   full_cache_seconds: number | null;
   /** True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time. */
   simulated?: boolean | undefined;
-  /** Expected, for 1 way and more, relative to all of them. Empty in mode INOP. */
+  /** Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a prediction (mode INOP). */
   slowdown: Array<number>;
-  /** So likely the slowdown is at most this. Empty where the method knows no uncertainty. */
+  /** Quantiles of the predicted slowdown. Empty if the method does not estimate uncertainty. */
   quantiles: Array<{
     level: number;
     slowdown: Array<number>;
   }>;
   measured: Array<{
     input_size: number;
-    /** The instrument; `run` for times of runs in held ways. */
+    /** Measurement method; `run` means timings of runs with enforced ways. */
     profiler: "resctrl" | "cachegrind" | "wallclock" | "run";
     origin: "benchmark" | "run";
     way_bytes: number;
-    /** How much it still counts, from 0 to 1. */
+    /** Current weight of this evidence, from 0 to 1. */
     weight: number;
     points: Array<{
       ways: number;
@@ -811,23 +811,23 @@ export type Explanation = {
     }>;
   }>;
   calibration: {
-    /** What a miss costs, relative to what was simulated. */
+    /** Measured cost of a cache miss, relative to the simulated cost. */
     price: number;
-    /** Share of the allowed slowdown that is aimed at. */
+    /** Fraction of the allowed slowdown that the allocation targets. */
     aim: number;
-    /** Runs in held ways that told it. */
+    /** Number of runs with enforced ways behind this calibration. */
     runs: number;
   } | null;
   drift: {
     since: string;
-    /** Size of the input, handed to the program as its last argument. */
+    /** Input size, passed to the program as its last argument. */
     input_size: number;
     /** Ways of last-level cache. */
     ways: number;
-    /** Typical time that was believed before. */
+    /** Typical run time before the drift. */
     before_seconds: number;
     after_seconds: number;
-    /** What has changed and what to do. */
+    /** The detected change and its remedy. */
     message: string;
   } | null;
 };
@@ -835,7 +835,7 @@ export type Explanation = {
 export type FunctionEvent = unknown;
 
 export type FunctionLog = {
-  /** Oldest first. */
+  /** Schedules, oldest first. */
   entries: Array<{
     at: string;
     /** Function version. */
@@ -894,7 +894,7 @@ export type FunctionStats = {
     domain: number;
     /** Allocated ways. They are enforced only on a node with resctrl. */
     ways: number;
-    /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
+    /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
     mode: "INOP" | "BENCHMARKED" | "ASSISTED";
     created_at: string;
   }>;
@@ -909,17 +909,17 @@ export type Generosity = {
 
 export type Handover = {
   to: string;
-  /** That ends with it. */
+  /** The term that the transfer ends. */
   term: number;
 };
 
 export type HandoverRequest = {
-  /** Id of a voter; by default the one that has most of the log. */
+  /** Id of the target voter. Default: the voter with the most up-to-date log. */
   to?: string | undefined;
 };
 
 export type Health = {
-  /** Whether this node knows a master; disk_full: it takes no run and no upload; removed: it is no member any more. */
+  /** Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master. */
   status: "ok" | "no_master" | "disk_full" | "removed";
   message: string | null;
   id: string;
@@ -929,19 +929,19 @@ export type Health = {
   term: number;
   master: string | null;
   enforcement: string;
-  /** What its operator must mend. */
+  /** Health warnings that need an operator's attention. */
   troubles: Array<string>;
   /** How this node enforces the limits of a run. */
   limits?: {
     memory: "cgroup" | "sampled";
     cpus: "cgroup" | "none";
     processes: "cgroup" | "prlimit" | "none";
-    /** Which limits do not hold, why, and what to do. */
+    /** Which limits are not enforced, why, and what to do. */
     warning?: string | undefined;
   } | undefined;
   disk: {
     free_bytes: number;
-    /** Kept for its log. */
+    /** Disk space reserved for the Raft log. */
     reserve_bytes: number;
   } | null;
   uptime_seconds: number;
@@ -956,9 +956,9 @@ export type Index = {
 };
 
 export type InvokeFailure = {
-  /** What is wrong and what to do. */
+  /** Human-readable problem and remedy. The wording can change between releases. */
   message: string;
-  /** For programs; none changes its meaning. */
+  /** Stable, machine-readable error code. */
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
   run_id?: string | undefined;
   request_id?: string | undefined;
@@ -978,20 +978,20 @@ export type ListedWorker = {
   /** The libp2p peer id of an Ed25519 key. */
   id: string;
   name: string;
-  /** Multiaddrs of the mesh without /p2p, most useful first. */
+  /** Mesh multiaddrs without /p2p, most useful first. */
   addresses: Array<string>;
-  /** Whether it may become a voter. */
+  /** Whether the node can become a voter. */
   may_vote: boolean;
   joined_by: string | null;
   joined_at: string;
-  /** worker: never votes, because its join token said so; learner: may vote when there is room. */
+  /** Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter. */
   role: "master" | "voter" | "learner" | "worker";
   /** Host or IP of the member's mesh address. */
   host: string;
   alive: boolean;
-  /** Whether it gets no new runs and hands leadership over. */
+  /** A drained node accepts no new runs and transfers leadership. */
   drained: boolean;
-  /** That it carries out, by the tables. */
+  /** Runs assigned to the member in the replicated state. */
   runs: number;
   lag: number | null;
   last_heard_seconds: number | null;
@@ -1004,11 +1004,11 @@ export type ListedWorker = {
   takes_runs: boolean | null;
   feature_level: number | null;
   load: number | null;
-  /** By what a benchmark can be measured there, the best first. A newer node may have others. */
+  /** Profilers available on the node, best first. Newer nodes may report other names. */
   profilers: Array<string>;
-  /** What its operator must mend. */
+  /** Health warnings that need an operator's attention. */
   troubles: Array<string>;
-  /** What its operator says that it is good for. */
+  /** Node labels, set with `fsched start --label`. */
   labels: Array<string>;
   ways: number | null;
   free_ways: number | null;
@@ -1031,7 +1031,7 @@ export type ListedWorker = {
 };
 
 export type LogLevelRequest = {
-  /** How much a node writes into its log. */
+  /** Log level of a node. */
   level: "silent" | "error" | "warn" | "info" | "debug";
 };
 
@@ -1043,105 +1043,105 @@ export type Model = {
   model: string;
   /** Backend that computes predictions. */
   backend: string;
-  /** That the master uses; 0: what the program ships with. */
+  /** Model version that the master uses; 0 is the bundled model. */
   version: number;
   description: string;
   generosity: number;
   sha256: string | null;
   /** The version that every node should use. */
   current: number;
-  /** Those that can be selected besides 0, oldest first. */
+  /** Selectable versions other than 0, oldest first. */
   versions: Array<{
     version: number;
     /** SHA-256 of the bytes, in hexadecimal. */
     sha256: string;
     /** Bytes. */
     size: number;
-    /** The version that it was trained from. */
+    /** The model version that training started from. */
     base: number;
-    /** How good it is on tasks that it was not trained on. */
+    /** Model quality on held-out tasks. */
     before: {
-      /** Mean negative log likelihood; less is better. What decides. */
+      /** Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted. */
       loss: number;
-      /** Share of choices that stay within 5 % of the whole cache. */
+      /** Fraction of allocations with at most 5 % slowdown. */
       within: number;
-      /** Ways chosen, relative to the fewest that would have done. */
+      /** Ways chosen, relative to the minimum sufficient ways. */
       ways_ratio: number;
-      /** Held-out questions that were asked. */
+      /** Number of held-out predictions evaluated. */
       questions: number;
     };
-    /** How good it is on tasks that it was not trained on. */
+    /** Model quality on held-out tasks. */
     after: {
-      /** Mean negative log likelihood; less is better. What decides. */
+      /** Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted. */
       loss: number;
-      /** Share of choices that stay within 5 % of the whole cache. */
+      /** Fraction of allocations with at most 5 % slowdown. */
       within: number;
-      /** Ways chosen, relative to the fewest that would have done. */
+      /** Ways chosen, relative to the minimum sufficient ways. */
       ways_ratio: number;
-      /** Held-out questions that were asked. */
+      /** Number of held-out predictions evaluated. */
       questions: number;
     };
-    /** All that it was trained on, what ships with the program included. */
+    /** Size of the training set, including the bundled data. */
     extent: {
       functions: number;
       curves: number;
       points: number;
     };
-    /** What the cluster had measured by then. */
+    /** The cluster's measurements at training time. */
     learned: {
-      /** Tasks of the cluster whose curves see the cache. */
+      /** Number of the cluster's tasks with cache profiles. */
       tasks: number;
-      /** Different points of those curves. */
+      /** Number of distinct points in the cache profiles. */
       points: number;
     };
     seed: number;
-    /** Of TensorFlow, that trained it. */
+    /** TensorFlow backend used for training. */
     backend: string;
     /** The libp2p peer id of a node. */
     node: string;
     trained_at: string;
   }>;
-  /** Candidates that were no better, oldest first. */
+  /** Candidates rejected for not improving the score, oldest first. */
   dropped: Array<{
-    /** The version that it was trained from. */
+    /** The model version that training started from. */
     base: number;
-    /** How good it is on tasks that it was not trained on. */
+    /** Model quality on held-out tasks. */
     before: {
-      /** Mean negative log likelihood; less is better. What decides. */
+      /** Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted. */
       loss: number;
-      /** Share of choices that stay within 5 % of the whole cache. */
+      /** Fraction of allocations with at most 5 % slowdown. */
       within: number;
-      /** Ways chosen, relative to the fewest that would have done. */
+      /** Ways chosen, relative to the minimum sufficient ways. */
       ways_ratio: number;
-      /** Held-out questions that were asked. */
+      /** Number of held-out predictions evaluated. */
       questions: number;
     };
-    /** How good it is on tasks that it was not trained on. */
+    /** Model quality on held-out tasks. */
     after: {
-      /** Mean negative log likelihood; less is better. What decides. */
+      /** Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted. */
       loss: number;
-      /** Share of choices that stay within 5 % of the whole cache. */
+      /** Fraction of allocations with at most 5 % slowdown. */
       within: number;
-      /** Ways chosen, relative to the fewest that would have done. */
+      /** Ways chosen, relative to the minimum sufficient ways. */
       ways_ratio: number;
-      /** Held-out questions that were asked. */
+      /** Number of held-out predictions evaluated. */
       questions: number;
     };
-    /** All that it was trained on, what ships with the program included. */
+    /** Size of the training set, including the bundled data. */
     extent: {
       functions: number;
       curves: number;
       points: number;
     };
-    /** What the cluster had measured by then. */
+    /** The cluster's measurements at training time. */
     learned: {
-      /** Tasks of the cluster whose curves see the cache. */
+      /** Number of the cluster's tasks with cache profiles. */
       tasks: number;
-      /** Different points of those curves. */
+      /** Number of distinct points in the cache profiles. */
       points: number;
     };
     seed: number;
-    /** Of TensorFlow, that trained it. */
+    /** TensorFlow backend used for training. */
     backend: string;
     /** The libp2p peer id of a node. */
     node: string;
@@ -1157,9 +1157,9 @@ export type Model = {
   training: {
     running: {
       since: string;
-      /** Tasks of the cluster whose curves see the cache. */
+      /** Number of the cluster's tasks with cache profiles. */
       tasks: number;
-      /** Different points of those curves. */
+      /** Number of distinct points in the cache profiles. */
       points: number;
     } | null;
     last: string | null;
@@ -1167,7 +1167,7 @@ export type Model = {
 };
 
 export type ModelChoice = {
-  /** A version that GET /predictor/model lists, or 0 for what the program ships with. */
+  /** A version that GET /predictor/model lists, or 0 for the bundled model. */
   version: number;
 };
 
@@ -1177,9 +1177,9 @@ export type NewTask = {
 };
 
 export type NewToken = {
-  /** Id of a token; it follows from the token and is no secret. */
+  /** Token id. It is derived from the token and is not secret. */
   id: string;
-  /** api: lets people and programs ask; join: lets nodes in. */
+  /** Token kind. api: authenticates API requests. join: admits nodes to the cluster. */
   kind: "api" | "join";
   name: string;
   state: "active" | "used_up" | "expired" | "revoked";
@@ -1189,11 +1189,11 @@ export type NewToken = {
   uses: number | null;
   used: number | null;
   created_at: string;
-  /** Who did it. */
+  /** The caller that performed the action. */
   created_by: string;
   expires_at: string | null;
   revoked_at: string | null;
-  /** What its bearer shows. It is told this once, and kept nowhere. */
+  /** The token's secret value. It is returned only once and cannot be recovered. */
   token: string;
   /** Present if the token was created with `aws`. */
   aws_access_key_id?: string | undefined;
@@ -1217,16 +1217,16 @@ export type Probe = {
 };
 
 export type Profile = {
-  /** Size of the input, handed to the program as its last argument. */
+  /** Input size, passed to the program as its last argument. */
   input_size: number;
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
   command: string;
-  /** The instrument. */
+  /** Measurement method. */
   profiler: "resctrl" | "cachegrind" | "wallclock";
   note: string | null;
   /** Ways of the cache that was measured, real or simulated. */
   ways: number;
-  /** Bytes of one way. */
+  /** Size of one way in bytes. */
   way_bytes: number;
   cpu_model: string;
   /** The libp2p peer id of a node. */
@@ -1254,22 +1254,22 @@ export type Profile = {
 };
 
 export type Refusal = {
-  /** What is wrong and what to do. */
+  /** Human-readable problem and remedy. The wording can change between releases. */
   message: string;
-  /** For programs; none changes its meaning. */
+  /** Stable, machine-readable error code. */
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
 };
 
 export type RemovedWorker = {
   message: string;
-  /** Ids of the join tokens that were revoked with it, so that it does not come back by them. */
+  /** Ids of the join tokens that were revoked to prevent the node from rejoining. */
   revoked_tokens: Array<string>;
 };
 
 export type Result = {
   /** Id of the run. */
   id: string;
-  /** Ways of last-level cache that it was granted; the same as `ways`. */
+  /** Last-level cache ways allocated to the run; the same as `ways`. */
   cos: number;
   command: string;
   input_size: number;
@@ -1286,13 +1286,13 @@ export type Result = {
   prepared_at: string | null;
   ended_at: string | null;
   usage: {
-    /** Time of CPUs in the program. */
+    /** User CPU time. */
     user_ns: number;
-    /** Time of CPUs in the kernel for it. */
+    /** System CPU time. */
     system_ns: number;
-    /** Pages that it got without a disk. */
+    /** Minor page faults. */
     minor_faults: number;
-    /** The most that its largest process had in memory. */
+    /** Peak resident memory of the largest process. */
     peak_memory_bytes: number;
   } | null;
   node: string | null;
@@ -1322,28 +1322,28 @@ export type Result = {
   usual_ways: number | null;
   isolation: {
     user: string;
-    /** Whether no other run had that user. Older versions do not tell. */
+    /** Whether the run had an exclusive user id. Not reported by older versions. */
     own_user?: boolean | undefined;
     limits: "cgroup" | "prlimit" | "none";
-    /** Who made it: the launcher of the node, or bubblewrap. */
+    /** Sandbox implementation: the node's launcher, or bubblewrap. */
     sandbox: "launcher" | "bubblewrap" | "none";
-    /** Whether system calls that no function needs were refused. Older versions do not tell. */
+    /** Whether a seccomp filter restricted system calls. Not reported by older versions. */
     seccomp?: boolean | undefined;
     /** Whether the program could reach the network. */
     network: boolean;
-    /** Whether it was kept to the CPUs of its LLC domain. */
+    /** Whether the program was pinned to the CPUs of its LLC domain. */
     pinned: boolean;
   } | null;
   choice: {
-    /** The fewest ways that keep the slowdown within what is allowed. */
+    /** Minimum ways for the allowed slowdown. */
     needed: number;
-    /** Ways wanted: more than needed while they are free and help. */
+    /** Ways requested, including spare ways that are free and useful. */
     ways: number;
-    /** Expected with these ways, relative to the whole cache. */
+    /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The slowdown is surely at most this. */
+    /** Upper bound of the predicted slowdown. */
     at_most: number;
-    /** What the request allowed. */
+    /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
     model: string;
     model_version: number | null;
@@ -1386,18 +1386,18 @@ export type Run = {
   /** Id of the task. */
   task_id: string;
   purpose: "run" | "benchmark" | "build";
-  /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
+  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
   command: string;
-  /** Size of the input, handed to the program as its last argument. */
+  /** Input size, passed to the program as its last argument. */
   input_size: number;
   measure: {
-    /** The instrument. */
+    /** Measurement method. */
     profiler: "resctrl" | "cachegrind" | "wallclock";
     /** Ways of last-level cache. */
     ways: number;
-    /** Bytes of one way. */
+    /** Size of one way in bytes. */
     way_bytes: number;
     /** The simulated caches in front of the last-level cache. */
     hierarchy?: {
@@ -1408,20 +1408,20 @@ export type Run = {
     } | undefined;
     /** Repeat the handler call and measure a warm one. */
     warm_calls?: true | undefined;
-    /** Times with all smaller numbers of ways, too, where one execution tells. */
+    /** Also measure all smaller way counts, if one execution can do so. */
     wants_curve?: true | undefined;
   } | null;
   created_at: string;
   choice: {
-    /** The fewest ways that keep the slowdown within what is allowed. */
+    /** Minimum ways for the allowed slowdown. */
     needed: number;
-    /** Ways wanted: more than needed while they are free and help. */
+    /** Ways requested, including spare ways that are free and useful. */
     ways: number;
-    /** Expected with these ways, relative to the whole cache. */
+    /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The slowdown is surely at most this. */
+    /** Upper bound of the predicted slowdown. */
     at_most: number;
-    /** What the request allowed. */
+    /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
     model: string;
     model_version: number | null;
@@ -1430,7 +1430,7 @@ export type Run = {
   time_limit_seconds: number;
   node: string | null;
   domain: number | null;
-  /** Ways granted; before its placement the ways wanted. */
+  /** Ways allocated to the run, or the ways requested if it is not placed yet. */
   ways: number;
   measurement: {
     seconds: number;
@@ -1439,9 +1439,9 @@ export type Run = {
     l1_misses: number | null;
     ll_misses: number | null;
   } | null;
-  /** Names of its own secrets, beside the task's. */
+  /** Names of the run's secrets, in addition to the task's. */
   secrets: Array<string>;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   /** Among a tenant's runs, higher priorities start first. */
   priority: number;
@@ -1458,7 +1458,7 @@ export type Run = {
   prefers: Array<string>;
   /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
   spread: boolean;
-  /** Attempts whose program failed and was tried again. */
+  /** Number of retries after the program failed. */
   retried: number;
   attempts: number;
   assigned_at: string | null;
@@ -1471,7 +1471,7 @@ export type RunAnswer = {
   result: Result;
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
 } | {
-  /** Never benchmarked (mode INOP): nothing was run. */
+  /** Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`. */
   message: string;
 };
 
@@ -1482,18 +1482,18 @@ export type RunDetail = {
   /** Id of the task. */
   task_id: string;
   purpose: "run" | "benchmark" | "build";
-  /** What the choice of ways rests on: nothing, a benchmark at this input size, or at others. */
+  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
   command: string;
-  /** Size of the input, handed to the program as its last argument. */
+  /** Input size, passed to the program as its last argument. */
   input_size: number;
   measure: {
-    /** The instrument. */
+    /** Measurement method. */
     profiler: "resctrl" | "cachegrind" | "wallclock";
     /** Ways of last-level cache. */
     ways: number;
-    /** Bytes of one way. */
+    /** Size of one way in bytes. */
     way_bytes: number;
     /** The simulated caches in front of the last-level cache. */
     hierarchy?: {
@@ -1504,20 +1504,20 @@ export type RunDetail = {
     } | undefined;
     /** Repeat the handler call and measure a warm one. */
     warm_calls?: true | undefined;
-    /** Times with all smaller numbers of ways, too, where one execution tells. */
+    /** Also measure all smaller way counts, if one execution can do so. */
     wants_curve?: true | undefined;
   } | null;
   created_at: string;
   choice: {
-    /** The fewest ways that keep the slowdown within what is allowed. */
+    /** Minimum ways for the allowed slowdown. */
     needed: number;
-    /** Ways wanted: more than needed while they are free and help. */
+    /** Ways requested, including spare ways that are free and useful. */
     ways: number;
-    /** Expected with these ways, relative to the whole cache. */
+    /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The slowdown is surely at most this. */
+    /** Upper bound of the predicted slowdown. */
     at_most: number;
-    /** What the request allowed. */
+    /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
     model: string;
     model_version: number | null;
@@ -1526,7 +1526,7 @@ export type RunDetail = {
   time_limit_seconds: number;
   node: string | null;
   domain: number | null;
-  /** Ways granted; before its placement the ways wanted. */
+  /** Ways allocated to the run, or the ways requested if it is not placed yet. */
   ways: number;
   measurement: {
     seconds: number;
@@ -1535,9 +1535,9 @@ export type RunDetail = {
     l1_misses: number | null;
     ll_misses: number | null;
   } | null;
-  /** Names of its own secrets, beside the task's. */
+  /** Names of the run's secrets, in addition to the task's. */
   secrets: Array<string>;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   /** Among a tenant's runs, higher priorities start first. */
   priority: number;
@@ -1554,7 +1554,7 @@ export type RunDetail = {
   prefers: Array<string>;
   /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
   spread: boolean;
-  /** Attempts whose program failed and was tried again. */
+  /** Number of retries after the program failed. */
   retried: number;
   attempts: number;
   assigned_at: string | null;
@@ -1562,7 +1562,7 @@ export type RunDetail = {
   finished_at: string | null;
   error: string | null;
   waits: {
-    /** Runs of its tenant that come before it. */
+    /** Number of the tenant's runs ahead in the queue. */
     ahead: number;
     why: string;
     turn_in_seconds: number | null;
@@ -1570,37 +1570,37 @@ export type RunDetail = {
   ways_reason: string | null;
   node_reason: string | null;
   receipt: {
-    /** What its program would have taken alone with the whole cache. */
+    /** Estimated duration if the program had run alone with the whole cache. */
     alone_seconds: number;
-    /** The lower end of the band from 5 to 95 %. */
+    /** 5th percentile of the `alone_seconds` estimate. */
     alone_least_seconds: number;
-    /** Its upper end. */
+    /** 95th percentile of the `alone_seconds` estimate. */
     alone_most_seconds: number;
-    /** What it took beyond `alone_seconds`. */
+    /** Time that the run took beyond `alone_seconds`. */
     sharing_cost_seconds: number;
-    /** How much cache it had. */
+    /** How much cache the run had. */
     basis: string;
   } | null;
   race: {
-    /** Of the second attempt, which has a record of its own. */
+    /** Run id of the speculative attempt, which has its own record. */
     run_id: string;
-    /** Of the second attempt. */
+    /** Node of the speculative attempt. */
     node: string;
-    /** For so long the first attempt had had its place. */
+    /** Seconds from the placement of the first attempt to the speculative attempt. */
     after_seconds: number;
-    /** Such runs take so long. */
+    /** Expected duration of the run, in seconds. */
     expected_seconds: number;
-    /** Of the second attempt: `succeeded` when the result is its own, `running` while it may be. */
+    /** State of the speculative attempt; `succeeded` if it produced the result. */
     state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
     beaten_node: string | null;
   } | null;
   rival_of: string | null;
-  /** Attempts after which it was queued again, oldest first. Absent if there are none. */
+  /** Attempts after which the run was requeued, oldest first. Absent if there are none. */
   earlier_attempts?: Array<{
     /** Its output is at /runs/{run_id}/attempts/{attempt}/output. */
     attempt: number;
     node: string;
-    /** `lost` if its node stopped, died or could not start it. */
+    /** Outcome of the attempt; `lost` if its node stopped, died or could not start it. */
     state: "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
     error: string | null;
     started_at: string | null;
@@ -1625,7 +1625,7 @@ export type RunDetail = {
 
 export type RunList = {
   runs: Array<Run>;
-  /** How many there are on all pages. */
+  /** Total number of entries across all pages. */
   total: number;
   next: string | null;
   /** Older archived runs that `search` did not read. Absent if it read all. Other filters let it search further back. */
@@ -1637,7 +1637,7 @@ export type RunRequest = {
   command?: string | undefined;
   /** Id of the task. */
   task_id: string;
-  /** Size of the input, handed to the program as its last argument. Old clients may send it as a string of digits. */
+  /** Input size, passed to the program as its last argument. Old clients may send it as a string of digits. */
   input_size?: number | string | undefined;
   /** The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given. */
   parameters?: unknown | undefined;
@@ -1659,13 +1659,13 @@ export type RunRequest = {
   outputs?: Array<string> | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
-  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
   max_slowdown?: number | undefined;
-  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
-  /** Whether to run it also where nothing is known of the cache that it needs: with an equal share, as /submit does. Else nothing is run then. */
+  /** Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false. */
   unmeasured?: boolean | undefined;
 };
 
@@ -1675,10 +1675,10 @@ export type Schedule = {
   function_name: string;
   /** Minute, hour, day of the month, month, day of the week; or @hourly, @daily, @weekly, @monthly, @yearly. */
   cron: string;
-  /** IANA time zone in which the expression is meant. */
+  /** IANA time zone of the cron expression. */
   timezone: string;
   max_slowdown: number | null;
-  /** The options of its runs. Absent if none are set. */
+  /** The options of each created run. Absent if none are set. */
   options?: {
     priority?: number | undefined;
     retry?: {
@@ -1688,7 +1688,7 @@ export type Schedule = {
       timeouts: boolean;
     } | undefined;
     needs?: {
-      /** Memory that is kept for it, bytes. It may use no more. */
+      /** Memory reservation and limit per run, in bytes. */
       memory_bytes?: number | undefined;
       /** Reserved CPUs, such as 2 or 0.1. */
       cpus?: number | undefined;
@@ -1698,16 +1698,16 @@ export type Schedule = {
     spread?: true | undefined;
     race?: true | undefined;
   } | undefined;
-  /** What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute. */
+  /** Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours. */
   missed: "skip" | "once" | "all";
-  /** Whether a run is made while the last one of the schedule is not over. */
+  /** Whether to create a run while the schedule's previous run is unfinished. */
   overlap: "allow" | "skip";
   created_at: string;
-  /** Who made it. */
+  /** Creator of the schedule. */
   created_by: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
-  /** As they were given; null without any. */
+  /** Parameters of each run, as submitted. Null if there are none. */
   parameters: unknown;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -1716,7 +1716,7 @@ export type Schedule = {
   last_run: {
     run_id: string;
     due_at: string;
-    /** Null: the run is forgotten. */
+    /** State of the run. Null if it is no longer retained. */
     state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | null;
   } | null;
   last_skipped: {
@@ -1731,22 +1731,22 @@ export type ScheduleList = {
 };
 
 export type SchedulePause = {
-  /** false: it goes on. Times that passed meanwhile are not made up for. */
+  /** True pauses the schedule, false resumes it. Occurrences during the pause are skipped. */
   paused: boolean;
 };
 
 export type ScheduleRequest = {
   /** Name of the schedule. */
   name: string;
-  /** Function whose newest task is run. */
+  /** Function to run; each run uses its newest version. */
   function_name: string;
   /** Minute, hour, day of the month, month, day of the week; or @hourly, @daily, @weekly, @monthly, @yearly. */
   cron: string;
-  /** IANA time zone in which the expression is meant. */
+  /** IANA time zone of the cron expression. */
   timezone?: string | undefined;
-  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
+  /** Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
-  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -1758,7 +1758,7 @@ export type ScheduleRequest = {
   backoff_seconds?: number | undefined;
   /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
   retry_on?: Array<number | "timeout"> | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
@@ -1770,9 +1770,9 @@ export type ScheduleRequest = {
   spread?: boolean | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
-  /** What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute. */
+  /** Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours. */
   missed?: "skip" | "once" | "all" | undefined;
-  /** Whether a run is made while the last one of the schedule is not over. */
+  /** Whether to create a run while the schedule's previous run is unfinished. */
   overlap?: "allow" | "skip" | undefined;
 };
 
@@ -1782,13 +1782,13 @@ export type StillWaiting = {
 };
 
 export type Submission = {
-  /** Name of the function: its newest task is run, or the one of NAME@VERSION. */
+  /** Function to run: NAME for the newest version, or NAME@VERSION. */
   function_name: string;
-  /** Any JSON value: given to the program as it is written here, to the byte, on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
+  /** Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
-  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
   max_slowdown?: number | undefined;
-  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -1808,7 +1808,7 @@ export type Submission = {
   backoff_seconds?: number | undefined;
   /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
   retry_on?: Array<number | "timeout"> | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
@@ -1843,7 +1843,7 @@ export type Submission = {
 export type Task = {
   /** Id of the task. */
   task_id: string;
-  /** Function name; the newest task with a name wins. */
+  /** Function name. It resolves to the newest task with that name. */
   name: string;
   file_name: string;
   /** SHA-256 of the bytes, in hexadecimal. */
@@ -1852,14 +1852,14 @@ export type Task = {
   size: number;
   command: string | null;
   created_at: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   entry: string | null;
-  /** Variables that each run finds in its environment, shown to whoever may see the task. A name has letters, digits and "_", no digit first, and neither FSCHED_ nor LD_; 32 KiB together. */
+  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
   environment: { [key: string]: string };
-  /** Names of its secrets. */
+  /** Secret names. */
   secrets: Array<string>;
-  /** So many processes stand ready on each node that ran it lately. */
+  /** Pre-warmed processes on each node that recently ran the task. */
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
@@ -1872,7 +1872,7 @@ export type Task = {
       runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
-      /** Name of the function in that module. */
+      /** Name of the function in the handler's module. */
       name: string;
     } | null;
     /** Installed dependencies, one entry per platform. */
@@ -1913,14 +1913,14 @@ export type Task = {
     /** Time without calls until an instance stops. */
     idle_timeout_seconds?: number | undefined;
   } | undefined;
-  /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
+  /** Version of the function, as used in NAME@VERSION. */
   version: number;
 };
 
 export type TaskDetail = {
   /** Id of the task. */
   task_id: string;
-  /** Function name; the newest task with a name wins. */
+  /** Function name. It resolves to the newest task with that name. */
   name: string;
   file_name: string;
   /** SHA-256 of the bytes, in hexadecimal. */
@@ -1929,14 +1929,14 @@ export type TaskDetail = {
   size: number;
   command: string | null;
   created_at: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   entry: string | null;
-  /** Variables that each run finds in its environment, shown to whoever may see the task. A name has letters, digits and "_", no digit first, and neither FSCHED_ nor LD_; 32 KiB together. */
+  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
   environment: { [key: string]: string };
-  /** Names of its secrets. */
+  /** Secret names. */
   secrets: Array<string>;
-  /** So many processes stand ready on each node that ran it lately. */
+  /** Pre-warmed processes on each node that recently ran the task. */
   warm: number;
   max_running: number | null;
   memory_bytes: number | null;
@@ -1949,7 +1949,7 @@ export type TaskDetail = {
       runtime: "python" | "node" | "provided";
       /** Module path in the bundle. */
       file: string;
-      /** Name of the function in that module. */
+      /** Name of the function in the handler's module. */
       name: string;
     } | null;
     /** Installed dependencies, one entry per platform. */
@@ -1990,19 +1990,19 @@ export type TaskDetail = {
     /** Time without calls until an instance stops. */
     idle_timeout_seconds?: number | undefined;
   } | undefined;
-  /** Its number among the uploads with this name: NAME@VERSION stands for it as a function name. */
+  /** Version of the function, as used in NAME@VERSION. */
   version: number;
   profiles: Array<Profile>;
   drift: {
     since: string;
-    /** Size of the input, handed to the program as its last argument. */
+    /** Input size, passed to the program as its last argument. */
     input_size: number;
     /** Ways of last-level cache. */
     ways: number;
-    /** Typical time that was believed before. */
+    /** Typical run time before the drift. */
     before_seconds: number;
     after_seconds: number;
-    /** What has changed and what to do. */
+    /** The detected change and its remedy. */
     message: string;
   } | null;
 };
@@ -2013,42 +2013,42 @@ export type TaskLimits = {
 
 export type TaskList = {
   tasks: Array<Task>;
-  /** How many there are on all pages. */
+  /** Total number of entries across all pages. */
   total: number;
   next: string | null;
 };
 
 export type Tenant = {
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   name: string;
-  /** Where ways are scarce it gets them in the ratio of the weights of those who want some. */
+  /** Fair-share weight. Competing tenants share scarce ways in proportion to their weights. */
   weight: number;
   limits: TenantLimits;
   /** An absent setting comes from the parent tenant, or else from the options of the master. */
   retention?: {
-    /** How many finished runs are kept. */
+    /** Number of finished runs to retain. */
     runs?: number | undefined;
-    /** For how long after they finish. */
+    /** Seconds to retain a run after it finishes. */
     seconds?: number | undefined;
-    /** Of their records, logs and return values. */
+    /** Maximum bytes of retained run records, logs and return values. */
     bytes?: number | undefined;
   } | undefined;
-  /** Its runs that have their place, with those of its parts; so is all that follows. */
+  /** Runs placed on a node. All usage figures include sub-tenants. */
   running: number;
-  /** That these hold. */
+  /** Ways currently allocated to the tenant. */
   ways: number;
   queued: number;
-  /** Of its uploaded files. */
+  /** Bytes of the tenant's stored files. */
   stored_bytes: number;
-  /** Since there are tenants. */
+  /** Total number of finished runs. */
   ended_runs: number;
   /** Direct invocations. Absent before the first. */
   calls?: number | undefined;
   /** Handler time of direct invocations. */
   call_seconds?: number | undefined;
-  /** That those had, ways times seconds. */
+  /** Total cache usage, in ways times seconds. */
   way_seconds: number;
-  /** On this day of UTC, with what is held now. */
+  /** Way-seconds used today (UTC), including current allocations. */
   way_seconds_today: number;
 };
 
@@ -2065,15 +2065,15 @@ export type TenantList = {
 };
 
 export type TenantRequest = {
-  /** Where ways are scarce it gets them in the ratio of the weights of those who want some. */
+  /** Fair-share weight. Competing tenants share scarce ways in proportion to their weights. */
   weight?: number | undefined;
   /** An absent setting comes from the parent tenant, or else from the options of the master. */
   retention?: {
-    /** How many finished runs are kept. */
+    /** Number of finished runs to retain. */
     runs?: number | undefined;
-    /** For how long after they finish. */
+    /** Seconds to retain a run after it finishes. */
     seconds?: number | undefined;
-    /** Of their records, logs and return values. */
+    /** Maximum bytes of retained run records, logs and return values. */
     bytes?: number | undefined;
   } | undefined;
   limits?: {
@@ -2086,9 +2086,9 @@ export type TenantRequest = {
 };
 
 export type Token = {
-  /** Id of a token; it follows from the token and is no secret. */
+  /** Token id. It is derived from the token and is not secret. */
   id: string;
-  /** api: lets people and programs ask; join: lets nodes in. */
+  /** Token kind. api: authenticates API requests. join: admits nodes to the cluster. */
   kind: "api" | "join";
   name: string;
   state: "active" | "used_up" | "expired" | "revoked";
@@ -2098,7 +2098,7 @@ export type Token = {
   uses: number | null;
   used: number | null;
   created_at: string;
-  /** Who did it. */
+  /** The caller that performed the action. */
   created_by: string;
   expires_at: string | null;
   revoked_at: string | null;
@@ -2109,17 +2109,17 @@ export type TokenList = {
 };
 
 export type TokenRequest = {
-  /** api: lets people and programs ask; join: lets nodes in. */
+  /** Token kind. api: authenticates API requests. join: admits nodes to the cluster. */
   kind: "api" | "join";
-  /** For people. */
+  /** Display name of the token. */
   name?: string | undefined;
-  /** For api: what it may; submit when absent. */
+  /** Permissions of an API token. Default: submit. */
   scope?: "read" | "submit" | "operate" | "admin" | undefined;
-  /** For api: whose things alone it may touch; of all when absent. */
+  /** The tenant that an API token is restricted to. Default: all tenants. */
   tenant?: string | undefined;
-  /** For api: also issue an access key for AWS Lambda clients. */
+  /** For an API token: also issue an access key for AWS Lambda clients. */
   aws?: boolean | undefined;
-  /** For join: what nodes become by it; voter when absent. */
+  /** Role of nodes that use a join token. Default: voter. */
   role?: "voter" | "worker" | undefined;
   uses?: number | null | undefined;
   ttl_seconds?: number | null | undefined;
@@ -2127,9 +2127,9 @@ export type TokenRequest = {
 
 export type Training = {
   message: string;
-  /** Tasks of the cluster whose curves see the cache. */
+  /** Number of the cluster's tasks with cache profiles. */
   tasks: number;
-  /** Different points of those curves. */
+  /** Number of distinct points in the cache profiles. */
   points: number;
 };
 
@@ -2225,21 +2225,21 @@ export type TriggerRequest = {
 };
 
 export type Upload = {
-  /** The program. Its name may not contain a path. */
+  /** The program. Its name must not contain a path. */
   file: Blob;
   /** Function name for POST /submit; default: the file name without its extension. */
   name?: string | undefined;
-  /** How POST /submit starts it; default: by the file's extension or #! line. */
+  /** Command that POST /submit starts the file with. Default: chosen by its extension or #! line. */
   command?: string | undefined;
-  /** For an archive (.tar, .tar.gz, .tgz, .zip): the path of the file in it that is started. Each run finds what is in the archive in its working directory. */
+  /** For an archive (.tar, .tar.gz, .tgz, .zip): the path of the program to start. The archive's contents appear in each run's working directory. */
   entry?: string | undefined;
-  /** Variables that each run finds in its environment, shown to whoever may see the task. A name has letters, digits and "_", no digit first, and neither FSCHED_ nor LD_; 32 KiB together. */
+  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
   environment?: { [key: string]: string } | undefined;
-  /** Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most 32, of 64 KiB each and 256 KiB together. */
+  /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
-  /** So many interpreters, with all that the file imports, stand ready for its next runs on each node that ran it lately; for python3 and node. Default: 0. */
+  /** Pre-warmed python3 or node interpreters, with the file's imports loaded, on each node that recently ran the task. Default: 0. */
   warm?: number | undefined;
-  /** So many runs of its function there are at a time at most, in the whole cluster. */
+  /** Cluster-wide limit on concurrent runs of the function. */
   max_running?: number | undefined;
   settings?: {
     /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
@@ -2257,7 +2257,7 @@ export type Upload = {
     /** Whether the function has network access. */
     network?: boolean | undefined;
   } | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
@@ -2280,14 +2280,14 @@ export type UploadedFileList = {
 export type Webhook = {
   /** Name of the webhook. */
   name: string;
-  /** Where events are posted, by http or https. Nobody is redirected from there. */
+  /** HTTP or HTTPS URL that receives events. Redirects are not followed. */
   url: string;
   function_name: string | null;
   created_at: string;
-  /** Who made it. */
+  /** Creator of the schedule. */
   created_by: string;
   tenant: string | null;
-  /** Runs that are over and that it is still to be told of. */
+  /** Finished runs that await delivery. */
   pending: number;
   last_sent_at: string | null;
   last_given_up: {
@@ -2305,10 +2305,10 @@ export type WebhookList = {
 export type WebhookRequest = {
   /** Name of the webhook. */
   name: string;
-  /** Where events are posted, by http or https. Nobody is redirected from there. */
+  /** HTTP or HTTPS URL that receives events. Redirects are not followed. */
   url: string;
   function_name?: string | null | undefined;
-  /** What events are signed by: 24 to 64 bytes in base64. It is never told again. */
+  /** Signing secret: 24 to 64 bytes in base64. It is never returned. */
   secret: string;
 };
 
@@ -2316,20 +2316,20 @@ export type Worker = {
   /** The libp2p peer id of an Ed25519 key. */
   id: string;
   name: string;
-  /** Multiaddrs of the mesh without /p2p, most useful first. */
+  /** Mesh multiaddrs without /p2p, most useful first. */
   addresses: Array<string>;
-  /** Whether it may become a voter. */
+  /** Whether the node can become a voter. */
   may_vote: boolean;
   joined_by: string | null;
   joined_at: string;
-  /** worker: never votes, because its join token said so; learner: may vote when there is room. */
+  /** Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter. */
   role: "master" | "voter" | "learner" | "worker";
   /** Host or IP of the member's mesh address. */
   host: string;
   alive: boolean;
-  /** Whether it gets no new runs and hands leadership over. */
+  /** A drained node accepts no new runs and transfers leadership. */
   drained: boolean;
-  /** That it carries out, by the tables. */
+  /** Runs assigned to the member in the replicated state. */
   runs: number;
   lag: number | null;
   last_heard_seconds: number | null;
@@ -2342,11 +2342,11 @@ export type Worker = {
   takes_runs: boolean | null;
   feature_level: number | null;
   load: number | null;
-  /** By what a benchmark can be measured there, the best first. A newer node may have others. */
+  /** Profilers available on the node, best first. Newer nodes may report other names. */
   profilers: Array<string>;
-  /** What its operator must mend. */
+  /** Health warnings that need an operator's attention. */
   troubles: Array<string>;
-  /** What its operator says that it is good for. */
+  /** Node labels, set with `fsched start --label`. */
   labels: Array<string>;
   ways: number | null;
   free_ways: number | null;
@@ -2376,13 +2376,13 @@ export type WorkerList = {
 export type WorkerMap = { [key: string]: ListedWorker };
 
 export type WorkerRequest = {
-  /** HOST, HOST:PORT or multiaddr of a node that runs and waits, started with a join token of this cluster. */
+  /** HOST, HOST:PORT or multiaddr of a running node that was started with a join token of this cluster. */
   host: string;
 };
 
 export type Paths = {
   "/": {
-    /** Links. */
+    /** List the main endpoints. */
     get: {
       parameters: {};
       responses: {
@@ -2395,7 +2395,7 @@ export type Paths = {
     };
   };
   "/healthz": {
-    /** This node's own health. Always answers 200 while the node is up, with or without a master. Strangers are told the `status` only. */
+    /** Get this node's health. Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`. */
     get: {
       parameters: {};
       responses: {
@@ -2408,7 +2408,7 @@ export type Paths = {
     };
   };
   "/livez": {
-    /** Whether this node answers. Whatever its state is: only a node that does not answer is helped by a restart. */
+    /** Liveness probe. Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node. */
     get: {
       parameters: {};
       responses: {
@@ -2421,7 +2421,7 @@ export type Paths = {
     };
   };
   "/readyz": {
-    /** Whether requests should be sent to this node. It serves, knows a master, and is neither drained nor being stopped. While a master is elected it waits for the next one for a moment, as all requests do. */
+    /** Readiness probe. Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master. */
     get: {
       parameters: {};
       responses: {
@@ -2434,7 +2434,7 @@ export type Paths = {
     };
   };
   "/whoami": {
-    /** Who asks, and what it may do. */
+    /** Get the caller's identity and permissions. */
     get: {
       parameters: {};
       responses: {
@@ -2447,7 +2447,7 @@ export type Paths = {
     };
   };
   "/metrics": {
-    /** This node's metrics for Prometheus. */
+    /** Get this node's Prometheus metrics. */
     get: {
       parameters: {};
       responses: {
@@ -2460,7 +2460,7 @@ export type Paths = {
     };
   };
   "/openapi.json": {
-    /** This document. */
+    /** Get this OpenAPI document. */
     get: {
       parameters: {};
       responses: {
@@ -2481,7 +2481,7 @@ export type Paths = {
         query?: {
           /** Page size. Default: no limit. */
           limit?: number | undefined;
-          /** Go on where another page ended, whose `next` this is. */
+          /** The `next` value of the previous page. */
           cursor?: string | undefined;
         } | undefined;
       };
@@ -2511,7 +2511,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Delete a task. Its profiles and run times go with it, its file from all disks within two hours. Its runs that are over stay listed. The function name stands for the newest task that is left with it. */
+    /** Delete a task. Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. The function name then resolves to the newest remaining version. */
     delete: {
       parameters: {
         path: {
@@ -2519,7 +2519,7 @@ export type Paths = {
           task_id: string;
         };
         query?: {
-          /** Cancel its runs that wait or run; without it they keep the task. */
+          /** Cancel the task's unfinished runs. Without this, they block the deletion. */
           force?: boolean | undefined;
         } | undefined;
       };
@@ -2551,7 +2551,7 @@ export type Paths = {
     };
   };
   "/tasks/{task_id}/limits": {
-    /** Say how many runs of a function there may be at a time. In the whole cluster, of all versions together, and of those that are uploaded later. Runs beyond that wait, and hold up no others; those that run go on. */
+    /** Set a function's concurrency limit. The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected. */
     put: {
       parameters: {
         path: {
@@ -2574,11 +2574,11 @@ export type Paths = {
     };
   };
   "/controller/task/run": {
-    /** Run a task and wait for its result. Runs a task that was benchmarked, or whose runs have told what cache it needs; another only if it is asked for with `unmeasured` (or by /submit, which always runs). With the header `Prefer: respond-async, wait=SECONDS` a run that takes longer is answered with 202 and its id. A request that is repeated with the same Idempotency-Key header gets the same run. A program that fails is a result too: see `state`, `exit_status` and `error`. */
+    /** Run a task and wait for its result. Runs a task whose cache need is known from a benchmark or earlier runs. Any other task (mode INOP) runs only with `unmeasured`, or through /submit. With `Prefer: respond-async, wait=SECONDS`, a slower run returns 202 and its id. Repeating a request with the same Idempotency-Key returns the same run. A failed program also returns 200: check `state`, `exit_status` and `error`. */
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2602,11 +2602,11 @@ export type Paths = {
     };
   };
   "/controller/task/benchmark": {
-    /** Benchmark a task. Measures the task with as many way counts as it takes to know its curve, which makes it ready for execution. Where one execution tells the whole curve, one more at half the input size makes a second profile. GET /runs?task_id= shows how far it is; a client that hangs up cancels it. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it. */
+    /** Benchmark a task. Measures the task at enough way counts to determine its slowdown curve, which makes it ready for execution. The program executes several times. If one execution measures the whole curve, a second profile may be taken at half the input size. GET /runs?task_id= shows progress. Disconnecting cancels the benchmark. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it. */
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2625,15 +2625,15 @@ export type Paths = {
     };
   };
   "/submit": {
-    /** Submit a function. Runs the newest task with this function name, or the one that NAME@VERSION stands for. Answers once the run is committed, or, with `wait`, when it has ended. A request that is repeated with the same Idempotency-Key header gets the same run. */
+    /** Submit a function. Runs the newest version of the function, or the one given as NAME@VERSION. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run. */
     post: {
       parameters: {
         query?: {
-          /** Seconds to wait for the end of the run before answering. Behind a proxy, 202 may come earlier. */
+          /** Seconds to wait for the run to finish. Behind a proxy, 202 may come earlier. */
           wait?: number | undefined;
         } | undefined;
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2657,11 +2657,11 @@ export type Paths = {
     };
   };
   "/runs/batch": {
-    /** Submit many runs. As many requests to /submit would, in one. After a run that is refused because the queue is full, those that follow it are refused as well. A request that is repeated with the same Idempotency-Key header gets the same runs. */
+    /** Submit many runs. Combines several /submit requests. If a run is rejected because the queue is full, so are all later runs in the batch. Repeating a request with the same Idempotency-Key returns the same runs. */
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2684,7 +2684,7 @@ export type Paths = {
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2720,13 +2720,13 @@ export type Paths = {
           durable?: boolean | undefined;
           /** Return the header fsched-log-tail with a direct call. */
           logs?: boolean | undefined;
-          /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+          /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
           max_slowdown?: number | undefined;
           /** Seconds after which the program is killed; default: the function's limit, else the node's. */
           time_limit_seconds?: number | undefined;
         } | undefined;
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2810,7 +2810,7 @@ export type Paths = {
           search?: string | undefined;
           /** At most this many; 100 when absent. */
           limit?: number | undefined;
-          /** Go on where another page ended, whose `next` this is. */
+          /** The `next` value of the previous page. */
           cursor?: string | undefined;
         } | undefined;
       };
@@ -2840,7 +2840,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Cancel a run. A run that waits is taken from the queue; one that runs is killed. */
+    /** Cancel a run. A queued run is removed from the queue. A running one is killed. */
     delete: {
       parameters: {
         path: {
@@ -2858,7 +2858,7 @@ export type Paths = {
     };
   };
   "/runs/{run_id}/output": {
-    /** The output of a run. The bytes of one stream so far; with follow=true also those to come, until the run is over. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out. */
+    /** Get the output of a run. Returns one stream's output so far. With follow=true, streams it until the run finishes. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out. */
     get: {
       parameters: {
         path: {
@@ -2866,9 +2866,9 @@ export type Paths = {
           run_id: string;
         };
         query?: {
-          /** stdout when absent. */
+          /** Output stream. Default: stdout. */
           stream?: "stdout" | "stderr" | undefined;
-          /** Go on until the run is over. */
+          /** Stream the output until the run finishes. */
           follow?: boolean | undefined;
         } | undefined;
       };
@@ -2886,7 +2886,7 @@ export type Paths = {
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2909,7 +2909,7 @@ export type Paths = {
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2930,9 +2930,9 @@ export type Paths = {
     get: {
       parameters: {
         query?: {
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: 100. */
           limit?: number | undefined;
-          /** Go on where another page ended, whose `next` this is. */
+          /** The `next` value of the previous page. */
           cursor?: string | undefined;
         } | undefined;
       };
@@ -2954,7 +2954,7 @@ export type Paths = {
           array_id: string;
         };
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -2981,7 +2981,7 @@ export type Paths = {
         query?: {
           /** The first index to consider. */
           offset?: number | undefined;
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: 100. */
           limit?: number | undefined;
           state?: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | undefined;
         } | undefined;
@@ -3022,7 +3022,7 @@ export type Paths = {
           array_id: string;
         };
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -3089,7 +3089,7 @@ export type Paths = {
         query?: {
           /** The first index to consider. */
           offset?: number | undefined;
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: 100. */
           limit?: number | undefined;
           state?: "pending" | "queued" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost" | undefined;
         } | undefined;
@@ -3216,7 +3216,7 @@ export type Paths = {
           attempt: string;
         };
         query?: {
-          /** stdout when absent. */
+          /** Output stream. Default: stdout. */
           stream?: "stdout" | "stderr" | undefined;
         } | undefined;
       };
@@ -3230,11 +3230,11 @@ export type Paths = {
     };
   };
   "/events": {
-    /** Follow what happens. Every node tells the same events with the same ids, also while there is no master. A stream that broke goes on at any node after the id in the header Last-Event-ID, or in `after`; browsers send the header by themselves, so it counts more. A node that has not come so far yet waits; one that no longer has all of them tells `events-missed` first. One that was removed from the cluster tells `events-ended`, and ends the stream. */
+    /** Stream cluster events. Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream. */
     get: {
       parameters: {
         query?: {
-          /** Only events after this id; 0: all that the node still has. When absent those from now on. */
+          /** Start after this event id; 0 replays all retained events. Default: only new events. */
           after?: number | undefined;
           type?: "run-queued" | "run-placed" | "run-started" | "run-requeued" | "run-raced" | "run-ended" | "task-uploaded" | "task-benchmarked" | "task-deleted" | "member-joined" | "member-left" | "member-drained" | "member-undrained" | "master-changed" | "model-changed" | "events-missed" | "events-ended" | undefined;
           /** Id of the run. */
@@ -3266,11 +3266,11 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Have a function run by the clock. Each time that is due gets one run, as /submit would make it. The same request again is answered with the schedule that there is; to change one, delete it first. */
+    /** Create a cron schedule. Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first. */
     post: {
       parameters: {
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -3305,7 +3305,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Delete a schedule. Runs that it made stay, and go on. */
+    /** Delete a schedule. Runs that the schedule already created are not affected. */
     delete: {
       parameters: {
         path: {
@@ -3323,7 +3323,7 @@ export type Paths = {
     };
   };
   "/schedules/{name}/pause": {
-    /** Pause a schedule, or let it go on. */
+    /** Pause or resume a schedule. */
     post: {
       parameters: {
         path: {
@@ -3331,7 +3331,7 @@ export type Paths = {
           name: string;
         };
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -3361,7 +3361,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Have runs that are over told to a URL. Each is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is what GET /runs tells of the run. It is signed as Standard Webhooks has it, and tried for 24 hours until it is answered with 2xx. With the Fsched-Tenant header it receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
+    /** Create a webhook. Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
     post: {
       parameters: {};
       requestBody: {
@@ -3379,7 +3379,7 @@ export type Paths = {
     };
   };
   "/webhooks/{name}": {
-    /** Delete a webhook. What it was not told yet it never is. */
+    /** Delete a webhook. Pending deliveries are discarded. */
     delete: {
       parameters: {
         path: {
@@ -3460,7 +3460,7 @@ export type Paths = {
     };
   };
   "/cluster/worker/add": {
-    /** Invite a node into the cluster. Whatever else than a node with the same join token is at the address, or nothing, gets one answer: 500. */
+    /** Invite a node into the cluster. Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there. */
     post: {
       parameters: {};
       requestBody: {
@@ -3491,7 +3491,7 @@ export type Paths = {
     };
   };
   "/cluster/worker/list": {
-    /** System information of the workers by id. */
+    /** Get the system information of each worker. */
     get: {
       parameters: {};
       responses: {
@@ -3522,7 +3522,7 @@ export type Paths = {
     };
   };
   "/cluster/workers/{id}/drain": {
-    /** Give a member no new runs, or again some. */
+    /** Drain or undrain a member. */
     post: {
       parameters: {
         path: {
@@ -3530,7 +3530,7 @@ export type Paths = {
           id: string;
         };
         header?: {
-          /** Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time. */
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
@@ -3549,7 +3549,7 @@ export type Paths = {
     };
   };
   "/cluster/workers/{id}/log-level": {
-    /** Have a member write more or less into its log. */
+    /** Set a member's log level. */
     put: {
       parameters: {
         path: {
@@ -3585,7 +3585,7 @@ export type Paths = {
     };
   };
   "/cluster/backup": {
-    /** Back up the cluster. All tables as they are now and the files that they name, for `fsched restore`. Secrets are sealed in it, everything else can be read. An answer that breaks off is no backup. */
+    /** Back up the cluster. A snapshot of the cluster state and the files it refers to, for `fsched restore`. Only secrets are encrypted. A truncated response is not a valid backup. */
     post: {
       parameters: {};
       responses: {
@@ -3598,7 +3598,7 @@ export type Paths = {
     };
   };
   "/cluster/master/transfer": {
-    /** Have the master hand over to another voter. */
+    /** Transfer leadership to another voter. */
     post: {
       parameters: {};
       requestBody: {
@@ -3629,7 +3629,7 @@ export type Paths = {
     };
   };
   "/predictor/model": {
-    /** Show the predictor in use. Its version and scores, the versions that can be selected, and which node holds which. */
+    /** Show the predictor in use. Returns the model's version and scores, the selectable versions, and the version loaded on each node. */
     get: {
       parameters: {};
       responses: {
@@ -3642,7 +3642,7 @@ export type Paths = {
     };
   };
   "/predictor/model/select": {
-    /** Go back or forth to a version of the model. */
+    /** Select a model version. */
     post: {
       parameters: {};
       requestBody: {
@@ -3660,7 +3660,7 @@ export type Paths = {
     };
   };
   "/predictor/model/train": {
-    /** Train the model on what was measured. Answers when the training has begun. What comes of it replaces the current version only if it is better on tasks that were held out. */
+    /** Train the model on the cluster's measurements. Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks. */
     post: {
       parameters: {};
       responses: {
@@ -3673,19 +3673,19 @@ export type Paths = {
     };
   };
   "/predictor/explain": {
-    /** Explain how many ways a run would get. The measured points, the predicted curve with its band, and the choice; with format=svg as a picture (image/svg+xml). */
+    /** Explain how many ways a run would get. Returns the measured points, the predicted curve with its uncertainty band, and the chosen ways. format=svg returns a chart (image/svg+xml). */
     get: {
       parameters: {
         query: {
           /** Id of the task. */
           task_id?: string | undefined;
-          /** Name of a function, in place of task_id: its newest task, or that of NAME@VERSION. */
+          /** Alternative to task_id: NAME for the newest version of a function, or NAME@VERSION. */
           function?: string | undefined;
-          /** Size of the input, handed to the program as its last argument. */
+          /** Input size, passed to the program as its last argument. */
           input_size: number;
-          /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+          /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
           max_slowdown?: number | undefined;
-          /** json when absent. */
+          /** Response format. Default: json. */
           format?: "json" | "svg" | undefined;
         };
       };
@@ -3700,7 +3700,7 @@ export type Paths = {
     };
   };
   "/tenants": {
-    /** List the tenants, with what they may have and have. */
+    /** List tenants with their quotas and usage. */
     get: {
       parameters: {};
       responses: {
@@ -3713,11 +3713,11 @@ export type Paths = {
     };
   };
   "/tenants/{name}": {
-    /** Make a tenant, or say anew what it may have. */
+    /** Create a tenant or replace its settings. */
     put: {
       parameters: {
         path: {
-          /** Name of a tenant; `acme.web` is a part of `acme`. */
+          /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
           name: string;
         };
       };
@@ -3734,11 +3734,11 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Delete a tenant that has nothing any more. */
+    /** Delete an empty tenant. */
     delete: {
       parameters: {
         path: {
-          /** Name of a tenant; `acme.web` is a part of `acme`. */
+          /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
           name: string;
         };
       };
@@ -3763,7 +3763,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Make a token. Not to be repeated: who lost the answer makes another one, and revokes this one. */
+    /** Create a token. Not idempotent. If the response is lost, revoke the token and create another. */
     post: {
       parameters: {};
       requestBody: {
@@ -3781,11 +3781,11 @@ export type Paths = {
     };
   };
   "/tokens/{id}/rotate": {
-    /** Put another token in the place of one. It has the same properties and holds as long from now on; the old one is revoked at once. */
+    /** Rotate a token. Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately. */
     post: {
       parameters: {
         path: {
-          /** Id of a token; it follows from the token and is no secret. */
+          /** Token id. It is derived from the token and is not secret. */
           id: string;
         };
       };
@@ -3799,11 +3799,11 @@ export type Paths = {
     };
   };
   "/tokens/{id}": {
-    /** Revoke a token. No node takes it any more as soon as this is answered. */
+    /** Revoke a token. Nodes reject the token once this request returns. */
     delete: {
       parameters: {
         path: {
-          /** Id of a token; it follows from the token and is no secret. */
+          /** Token id. It is derived from the token and is not secret. */
           id: string;
         };
       };
@@ -3817,13 +3817,13 @@ export type Paths = {
     };
   };
   "/audit": {
-    /** Who did what. What was done that needs the scope operate or admin; each is recorded before it is done. The latest 10000 are kept. */
+    /** Get the audit log. Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained. */
     get: {
       parameters: {
         query?: {
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: 100. */
           limit?: number | undefined;
-          /** Go on where another page ended, whose `next` this is. */
+          /** The `next` value of the previous page. */
           cursor?: string | undefined;
           since?: string | undefined;
         } | undefined;
@@ -3838,7 +3838,7 @@ export type Paths = {
     };
   };
   "/controller/task/new": {
-    /** Upload a task. Streams a task file to the cluster. Answers once a majority of the voters has it on disk. */
+    /** Upload a task. Streams a task file to the cluster. Responds once a quorum has it on disk. */
     post: {
       parameters: {};
       requestBody: {

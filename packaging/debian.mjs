@@ -164,7 +164,7 @@ try {
     root,
     target,
   );
-  process.stderr.write(`made ${basename(target)}: ${Math.round(statSync(target).size / 1024 ** 2)} MiB\n`);
+  process.stderr.write(`built ${basename(target)}: ${Math.round(statSync(target).size / 1024 ** 2)} MiB\n`);
 } finally {
   rmSync(root, { recursive: true });
 }

@@ -23,7 +23,7 @@ export interface Source {
 export async function readBatch(file: string, format?: BatchFormat): Promise<Source> {
   const name = `--batch: ${file === '-' ? 'standard input' : file}`;
   const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file)).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, `${name} can't be read`, cause);
+    throw CliError.because(EXIT.USAGE, `${name} cannot be read`, cause);
   });
   const text = readText(bytes);
   if (!text.ok) throw new CliError(EXIT.USAGE, `${name} ${text.error}`);
@@ -56,7 +56,7 @@ export function readRange(written: string, parameters = '{}'): Source {
   if (!(length >= 1 && length <= MAX_ARRAY_ITEMS))
     throw new CliError(
       EXIT.USAGE,
-      `--array: write 1-100 or 0-90:10, for at most ${MAX_ARRAY_ITEMS} runs, not ${JSON.stringify(written)}`,
+      `--array: expected 1-100 or 0-90:10, for at most ${MAX_ARRAY_ITEMS} runs, not ${JSON.stringify(written)}`,
     );
   if (!parameters.trim().startsWith('{') || 'array_index' in JSON.parse(parameters))
     throw new CliError(

@@ -125,7 +125,7 @@ const result = await build({
 });
 
 for (const { file } of uncorrected)
-  throw new Error(`no package has ${file} any more: is its correction still needed?`);
+  throw new Error(`no package contains ${file} any more: check whether its patch is still needed`);
 
 // What the program reads at run time lies beside the bundle: the model and the curves that it goes on learning from.
 const SHIPPED = ['model.weights', 'curves.csv', 'curves.json'];
@@ -171,8 +171,8 @@ for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
     await compileLauncher(architecture === process.arch ? 'cc' : compiler, launcher, join(dist, name));
     launchers.push(name);
   } catch (error) {
-    const why = error.killed ? 'the compiler took too long' : error.message.split('\n', 1)[0];
-    process.stderr.write(`without ${name} (${why}): such a machine makes its own, or does without\n`);
+    const why = error.killed ? "the compiler timed out" : error.message.split('\n', 1)[0];
+    process.stderr.write(`skipped ${name} (${why}): nodes of that architecture compile it themselves or run without it\n`);
   }
 }
 const found = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'valgrind'));
@@ -190,7 +190,7 @@ for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
     renameSync(join(scratch, name), join(dist, 'onepass', name));
   } catch {
     process.stderr.write(
-      `without valgrind's tool for ${architecture}: such machines make their own, or benchmarks take more executions\n`,
+      `skipped the valgrind tool for ${architecture}: those nodes compile it themselves or need more executions per benchmark\n`,
     );
   } finally {
     rmSync(scratch, { recursive: true });

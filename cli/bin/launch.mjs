@@ -96,8 +96,8 @@ export function launch(args) {
   const node = findCarriedNode(here);
   if (node === null) {
     complain(
-      `this is Node ${process.versions.node}, Node ${NEEDED_MAJOR} or newer is needed, and the one that the ` +
-        'package carries is not there; install Node 24, or install fsched again without --omit=optional.',
+      `found Node ${process.versions.node}, but Node ${NEEDED_MAJOR} or newer is required and the bundled ` +
+        "copy is missing; install Node 24, or reinstall fsched without --omit=optional.",
     );
     return;
   }

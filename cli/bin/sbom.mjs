@@ -48,4 +48,4 @@ function idOf({ purl }) {
 
 const file = resolve(process.argv[2] || join(packageRoot, 'sbom.cdx.json'));
 writeFileSync(file, `${JSON.stringify(bill, null, 2)}\n`);
-process.stderr.write(`fsched: ${bill.components.length} packages are in ${file}\n`);
+process.stderr.write(`fsched: listed ${bill.components.length} packages in ${file}\n`);

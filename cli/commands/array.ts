@@ -23,7 +23,7 @@ export function registerArray(program: Command): void {
   const array = program.command('array').description('manage the arrays of submit --array and --batch');
   withApiOptions(array.command('list', { isDefault: true }))
     .description('list arrays, newest first')
-    .option('--limit <n>', 'at most this many', '20')
+    .option('--limit <n>', "maximum number of entries to list", '20')
     .action(list);
   withApiOptions(array.command('status <array>'))
     .description('count the items of an array by state')
@@ -122,6 +122,6 @@ async function remove(wanted: string, flags: ApiFlags): Promise<void> {
   const session = new Session(flags);
   const { array_id } = await findArray(session, wanted);
   show(flags, await session.client.delete('/arrays/{array_id}', { path: { array_id } }), () => [
-    `array ${array_id} is deleted`,
+    `array ${array_id} deleted`,
   ]);
 }

@@ -14,16 +14,19 @@ import { show, showProgress } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 
 const MORE = `
-The file holds all tables as they are at one moment, and the files that they
-name; "fsched restore" makes a cluster of it. Programs, parameters and outputs
-can be read in it, secrets only with the "cluster-key" of a data directory,
-which isn't there: keep both safely, and apart. It appears under its name once
-it is whole and was read again. "-" writes to standard output instead, as for
-"fsched backup - | age -r KEY > FILE".`;
+The backup is a consistent snapshot of the cluster state and the files it refers
+to. "fsched restore" creates a cluster from it. Programs, parameters and outputs
+are not encrypted. Secrets need the "cluster-key" file of a data directory,
+which is not included: store both securely and separately. FILE appears only
+after it is complete and verified. Use - to write to standard output.
+
+Examples:
+  fsched backup cluster.backup
+  fsched backup - | age -r KEY > cluster.backup.age`;
 
 export function registerBackup(program: Command): void {
   withApiOptions(program.command('backup <file>'), { patient: true })
-    .description('write all that the cluster knows into one file, while it works')
+    .description("back up a running cluster to one file")
     .addHelpText('after', MORE)
     .action(backUp);
 }
@@ -47,11 +50,11 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
     signal.throwIfAborted();
     await renameDurably(draft, file);
     show(flags, { file, size, ...summaryOf(backup) }, (done) => [
-      `${file} has ${formatBytes(size)}: ${plural(done.tasks, 'task')} and ${plural(done.runs, 'run')}`,
+      `wrote ${file} (${formatBytes(size)}): ${plural(done.tasks, 'task')} and ${plural(done.runs, 'run')}`,
       ...describeGaps(done),
     ]);
   } catch (cause) {
-    if (signal.aborted) throw new CliError(EXIT.INTERRUPTED, 'interrupted: nothing is kept', { cause });
+    if (signal.aborted) throw new CliError(EXIT.INTERRUPTED, "interrupted: no backup was saved", { cause });
     throw explain(cause);
   } finally {
     forget();
@@ -66,7 +69,7 @@ export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSu
     : []),
   ...(withoutFile.length > 0 ? [`no file   ${withoutFile.join(', ')}: upload them again`] : []),
   ...(withSecrets.length > 0
-    ? [`sealed    secrets of ${withSecrets.join(', ')}; their "cluster-key" is not in it`]
+    ? [`encrypted secrets of ${withSecrets.join(', ')}; the "cluster-key" is not in the backup`]
     : []),
 ];
 
@@ -74,7 +77,7 @@ export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSu
 async function checkTarget(file: string): Promise<void> {
   const found = await stat(file).catch(() => null);
   if (found !== null && !found.isFile())
-    throw new CliError(EXIT.USAGE, `${file} is no file: give a path, or - for standard output`);
+    throw new CliError(EXIT.USAGE, `${file} is not a regular file: give a path, or - for standard output`);
 }
 
 async function fetchTo(draft: string, answer: IncomingMessage): Promise<void> {
@@ -84,9 +87,9 @@ async function fetchTo(draft: string, answer: IncomingMessage): Promise<void> {
 }
 
 function checkOutput({ json }: ApiFlags): void {
-  const refuse = (why: string) => new CliError(EXIT.USAGE, `standard output is for the backup: ${why}`);
-  if (json) throw refuse('leave out --json');
-  if (process.stdout.isTTY) throw refuse('give a file, or send it on with | or >');
+  const refuse = (why: string) => new CliError(EXIT.USAGE, `the backup goes to standard output: ${why}`);
+  if (json) throw refuse("omit --json");
+  if (process.stdout.isTTY) throw refuse("give a file name, or redirect it with | or >");
 }
 
 async function toOutput(answer: IncomingMessage): Promise<void> {
@@ -116,7 +119,7 @@ function explain(cause: unknown): CliError {
   if (cause instanceof CliError) return cause;
   const { code, name }: NodeJS.ErrnoException = cause instanceof Error ? cause : new Error(String(cause));
   if (!CUT_OFF.has(code) && name !== 'BackupError')
-    return CliError.because(EXIT.FAILED, 'nothing is kept', cause);
-  const message = 'what came is no whole backup: see the log of the node, and try again';
+    return CliError.because(EXIT.FAILED, "no backup was saved", cause);
+  const message = "the received backup is incomplete or corrupt: check the node's log and try again";
   return new CliError(EXIT.NODE_FAILED, message, { cause });
 }

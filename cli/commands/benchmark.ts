@@ -32,8 +32,8 @@ export interface ExecuteFlags extends ApiFlags, FileFlags {
 /** The options that `run` and `benchmark` share. */
 export const withExecuteOptions = (command: Command): Command =>
   withApiOptions(withFileOptions(command), { patient: true })
-    .option('--command <command>', 'how to start the file (default: as uploaded, else by its extension)')
-    .option('--time-limit <time>', "kill the program after this long, such as 90s (default: the function's)");
+    .option('--command <command>', "command that starts the file (default: the task's, else by file extension)")
+    .option('--time-limit <time>', "time limit, such as 90s (default: the function's)");
 
 /** What the person said, else what the node made of the upload: its field, its extension or its `#!` line. */
 function commandFor(task: Task, given: string | undefined): string {
@@ -41,7 +41,7 @@ function commandFor(task: Task, given: string | undefined): string {
   if (command !== null) return command;
   throw new CliError(
     EXIT.USAGE,
-    `nothing says how to start ${task.file_name}: give --command, such as --command python3`,
+    `no command is known for ${task.file_name}: give --command, such as --command python3`,
   );
 }
 
@@ -53,7 +53,7 @@ export function sizeOf(
   if ((size ?? flags.event ?? flags.input) === undefined)
     throw new CliError(EXIT.USAGE, 'give a SIZE, an --event or an --input');
   if (/^[{@]/.test(size ?? ''))
-    throw new CliError(EXIT.USAGE, 'SIZE is a number: pass an event with --event');
+    throw new CliError(EXIT.USAGE, "SIZE must be a number: pass an event with --event");
   return flagOf('SIZE', size, wholeNumber);
 }
 
@@ -77,16 +77,16 @@ export const executeBody = async (
 
 export function registerBenchmark(program: Command): void {
   withExecuteOptions(program.command('benchmark <task> [size]'))
-    .description('measure a task at an input size over ways, so that it can be run with the cache it needs')
+    .description("measure how much cache a function needs at an input size")
     .option('--event <json>', 'the event: JSON, @FILE or @-; repeat it to measure several sizes', collect)
     .addOption(
-      new Option('--profiler <profiler>', 'the instrument; auto takes the best that a node has')
+      new Option('--profiler <profiler>', "measurement method; auto selects the best available")
         .choices(['auto', 'resctrl', 'cachegrind', 'wallclock'])
         .default('auto'),
     )
     .option(
       '--executions <count>',
-      'measure this often at most, where it tells the most (default: until the curve is known)',
+      "maximum measured executions (default: as many as the curve needs)",
       (count) => wholeNumber('--executions', count),
     )
     .addHelpText('after', MORE)
@@ -94,8 +94,13 @@ export function registerBenchmark(program: Command): void {
 }
 
 const MORE = `
-At a terminal the curve is drawn as it grows. Ctrl-C cancels the benchmark; what
-was known of the task before stays.`;
+A benchmark executes the function several times, including its side effects. A
+terminal shows the curve as it is measured. Ctrl-C cancels the benchmark and
+leaves earlier profiles unchanged.
+
+Examples:
+  fsched benchmark sort 100000
+  fsched benchmark thumbnail --event '{"width": 200}'`;
 
 interface BenchmarkFlags extends ExecuteFlags {
   readonly profiler: BenchmarkRequest['profiler'];
@@ -156,7 +161,7 @@ async function carryOut(
     return answer;
   } catch (cause) {
     if (!signal.aborted) throw cause;
-    const message = 'interrupted: the node ends the benchmark, and nothing of it is kept';
+    const message = "interrupted: the node cancels the benchmark and discards its measurements";
     throw new CliError(EXIT.INTERRUPTED, message, { cause });
   } finally {
     forget();

@@ -6,7 +6,7 @@ import { drawWays } from '../ways.ts';
 
 export function registerCapacity(program: Command, environment: Environment): void {
   withStaleOption(withApiOptions(program.command('capacity')))
-    .description("each node's last-level caches, drawn: a cell a way, a letter a run, and what it fills")
+    .description("show each node's cache ways, the runs that use them and their occupancy")
     .action((flags: ApiFlags) => showCapacity(flags, mayColour(environment)));
 }
 

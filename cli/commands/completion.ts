@@ -11,7 +11,7 @@ import { ownTenant } from '../lookup.ts';
 import type { makeProgram } from '../program.ts';
 
 const MORE = `
-For all shells that are opened from then on:
+To enable completion in new shells:
   bash  fsched completion bash > fsched, in the directory
         ~/.local/share/bash-completion/completions
   zsh   fsched completion zsh > _fsched, in a directory of $fpath
@@ -29,9 +29,9 @@ export function registerCompletion(
 ): void {
   program
     .command('completion')
-    .description('print what makes a shell complete the words of fsched')
+    .description("print a shell completion script")
     .addHelpText('after', MORE)
-    .addArgument(new Argument('<shell>', 'which one').choices(SHELLS))
+    .addArgument(new Argument('<shell>', "shell to generate the script for").choices(SHELLS))
     .addArgument(new Argument('[words...]').default([]))
     .addOption(new Option('--words', 'complete the last of these words instead').hideHelp())
     .action(async (shell: Shell, pieces: readonly string[], flags: { readonly words?: true }) => {

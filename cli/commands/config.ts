@@ -6,13 +6,13 @@ import { EXIT } from '../exit-codes.ts';
 import { note, show } from '../output.ts';
 
 const MORE = `
-Says everything that "fsched start --config FILE" would refuse, each with what
-to write instead, and then ends with 2. The environment counts, too, as it does
-there. "fsched doctor" examines the machine as well.
+Reports every error that "fsched start --config FILE" would reject, including
+those in environment variables, and exits with 2 if there are any.
+"fsched doctor" also checks the machine.
 
-At SIGHUP a node that runs reads its file again, and takes over:
+On SIGHUP a running node reloads its file and applies these options:
 ${inLines(LIVE_OPTIONS)}
-What else was changed holds after a restart.`;
+Other changes take effect after a restart.`;
 
 /** Words of a list, as the help has room for them. */
 function inLines(words: readonly string[]): string {
@@ -25,10 +25,10 @@ function inLines(words: readonly string[]): string {
 }
 
 export function registerConfig(program: Command, environment: Environment): void {
-  const config = program.command('config').description('the configuration of a node');
+  const config = program.command('config').description("check a node's configuration");
   config
     .command('check')
-    .description('say all that is wrong with a configuration, without starting a node')
+    .description("validate a configuration without starting a node")
     .addHelpText('after', MORE)
     .option('--config <FILE>', 'JSON file with options of "fsched start" (default: $FSCHED_CONFIG)')
     .option('--json', 'print JSON')
@@ -46,7 +46,7 @@ async function check({ config, json }: Flags, environment: Environment): Promise
   const { faults, warnings } = await examineConfig(sources);
   // No node stops at these, so they don't count.
   for (const { variable, meant } of unknownVariables(environment))
-    note(`there is no option ${variable}; did you mean ${meant}?`);
+    note(`unknown option ${variable}; did you mean ${meant}?`);
   for (const warning of warnings) note(`warning: ${warning}`);
   const answer = {
     ok: faults.length === 0,
@@ -54,10 +54,10 @@ async function check({ config, json }: Flags, environment: Environment): Promise
     ...(warnings.length > 0 && { warnings }),
   };
   show({ json }, answer, () =>
-    faults.length === 0 && warnings.length > 0 ? ['it is valid, with warnings'] : describe(faults),
+    faults.length === 0 && warnings.length > 0 ? ["the configuration is valid, with warnings"] : describe(faults),
   );
   process.exitCode = answer.ok ? EXIT.OK : EXIT.USAGE;
 }
 
 const describe = (faults: readonly ConfigError[]): readonly string[] =>
-  faults.length === 0 ? ['nothing is wrong with it'] : faults.map(({ message }) => message);
+  faults.length === 0 ? ["the configuration is valid"] : faults.map(({ message }) => message);

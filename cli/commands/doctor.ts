@@ -9,15 +9,15 @@ import { show } from '../output.ts';
 import { type NodeFlags, withNodeOptions } from './start.ts';
 
 const MORE = `
-Takes the options of "fsched start" and says what a node with them would find
-here. A line that says "missing" names what the node does without; one that
-says "failed" names what keeps it from starting, and makes the exit code 1.
-Without --config or --data-dir it examines your running node, or else the
+Takes the options of "fsched start" and checks this machine against them.
+"missing" marks something that the node can run without. "failed" marks a
+problem that prevents it from starting, and sets the exit code to 1.
+Without --config or --data-dir it checks your running node, or else the
 packaged one (/etc/fsched/config.json) if there is one.`;
 
 export function registerDoctor(program: Command, environment: Environment): void {
   withNodeOptions(program.command('doctor'))
-    .description('examine this machine: what a node would find, what is missing, what to do')
+    .description("check this machine's setup and suggest fixes")
     .addHelpText('after', MORE)
     .option('--json', 'print JSON')
     .action((flags: Flags) => examineMachine(flags, environment));

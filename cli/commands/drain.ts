@@ -11,21 +11,21 @@ const POLL_MS = 200;
 
 export function registerDrain(program: Command): void {
   withApiOptions(program.command('drain <node>'), { patient: true })
-    .description('give a node no new runs, wait for those that it has, and say when it is safe to stop it')
+    .description("stop scheduling on a node and wait for its runs to finish")
     .addHelpText('after', HELP)
     .action(drain);
 }
 
 export function registerUndrain(program: Command): void {
   withApiOptions(program.command('undrain <node>'))
-    .description('give a drained node runs again')
+    .description("resume scheduling on a drained node")
     .action(undrain);
 }
 
 const HELP = `
-A drained master hands over. The node stays drained, also when it is started
-again, until "fsched undrain". After --timeout the command ends with 7, and the
-node goes on being drained.`;
+A drained master transfers leadership. The node stays drained, even across
+restarts, until "fsched undrain". After --timeout the command exits with 7 and
+the node continues to drain.`;
 
 const setDrained = (client: ApiClient, id: string, drained: boolean) =>
   client.post('/cluster/workers/{id}/drain', { path: { id }, body: { drained } });
@@ -34,7 +34,7 @@ async function undrain(wanted: string, flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
   const member = pickMember((await client.get('/cluster')).members, wanted);
   const answer = await setDrained(client, member.id, false);
-  show(flags, answer, () => [`${member.name} gets runs again`]);
+  show(flags, answer, () => [`${member.name} accepts runs again`]);
 }
 
 async function drain(wanted: string, flags: ApiFlags): Promise<void> {
@@ -55,7 +55,7 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   });
   const left = obstacleNow(after);
   if (left !== null)
-    throw new CliError(EXIT.TIMED_OUT, `${name} ${left}; it stays drained, so ask again later`);
+    throw new CliError(EXIT.TIMED_OUT, `${name} ${left}; it stays drained, so check again later`);
   const member = after.members.find((each) => each.id === id);
   show(flags, member, () => [`${name} is drained: ${verdictOn(after, id)}`]);
 }
@@ -68,7 +68,7 @@ export function obstacleTo({ members, master, voters }: Cluster, id: string): st
   const hasHeir = members.some(
     (each) => voters.includes(each.id) && each.id !== id && each.alive && !each.drained,
   );
-  return master === id && hasHeir ? 'is handing over, for it is master' : null;
+  return master === id && hasHeir ? "is still transferring leadership" : null;
 }
 
 /** Whether the cluster can do without it. */
@@ -77,7 +77,7 @@ export function verdictOn({ members, voters }: Cluster, id: string): string {
   const needed = Math.floor(voters.length / 2) + 1;
   return !voters.includes(id) || others >= needed
     ? 'it is safe to stop it'
-    : `there is no master while it is stopped, for only ${others} of ${voters.length} voters are left`;
+    : `stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`;
 }
 
 /** The cluster as soon as `isDone`, or as it is after `limitMs`. Moments without a master are waited out. */

@@ -11,18 +11,18 @@ import { print } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 
 const MORE = `
-Any node tells them, with or without a master. It goes on until Ctrl-C; when the
-node is restarted meanwhile, no event is left out. With --json each line is an
-event with its id, for --after at the same or another node.`;
+Any node serves events, with or without a master. The stream continues until
+Ctrl-C and resumes if the node restarts. With --json each line is one event;
+pass its id to --after to resume at any node.`;
 
 export function registerEvents(program: Command): void {
   withApiOptions(program.command('events'), { patient: true })
-    .description('what happens in the cluster, as it happens')
-    .option('--run <run>', 'only of this run')
-    .option('--task <task>', 'only of this task (id), or function (name)')
-    .option('--node <node>', 'only of this node (peer id or name)')
-    .option('--type <type>', 'only these, such as run-ended or member-joined')
-    .option('--after <id>', 'also those after this id; 0: all that the node still has')
+    .description("stream cluster events")
+    .option('--run <run>', "only events of this run")
+    .option('--task <task>', "only events of this task (id) or function (name)")
+    .option('--node <node>', "only events of this node (peer id or name)")
+    .option('--type <type>', "only these event types, such as run-ended or member-joined")
+    .option('--after <id>', "start after this event id; 0 replays all retained events")
     .addHelpText('after', MORE)
     .action(showEvents);
 }
@@ -71,7 +71,7 @@ const ENDED: Readonly<Record<Extract<Event, { type: 'run-ended' }>['state'], str
   failed: 'failed',
   timed_out: 'timed out',
   cancelled: 'was cancelled',
-  lost: 'is lost',
+  lost: "was lost",
 };
 
 function describeEnd(event: Extract<Event, { type: 'run-ended' }>): string {
@@ -85,15 +85,15 @@ function describeEnd(event: Extract<Event, { type: 'run-ended' }>): string {
 function describe(event: Event): string {
   switch (event.type) {
     case 'run-queued':
-      return `${runOf(event)} waits`;
+      return `${runOf(event)} is queued`;
     case 'run-placed':
-      return `${runOf(event)} goes to ${nodeOf(event)} with ${plural(event.ways, 'way')}, attempt ${event.attempt}`;
+      return `${runOf(event)} was placed on ${nodeOf(event)} with ${plural(event.ways, 'way')}, attempt ${event.attempt}`;
     case 'run-started':
       return `${runOf(event)} has started on ${nodeOf(event)}`;
     case 'run-requeued':
-      return `${runOf(event)} waits again; attempt ${event.attempt} on ${nodeOf(event)} came to nothing: ${event.reason}`;
+      return `${runOf(event)} was requeued; attempt ${event.attempt} on ${nodeOf(event)} failed: ${event.reason}`;
     case 'run-raced':
-      return `${runOf(event)} has taken ${formatSeconds(event.after_seconds)} instead of ${formatSeconds(event.expected_seconds)} and gets a second attempt on ${nodeOf(event)}`;
+      return `${runOf(event)} has taken ${formatSeconds(event.after_seconds)} instead of ${formatSeconds(event.expected_seconds)} and gets a speculative attempt on ${nodeOf(event)}`;
     case 'run-ended':
       return describeEnd(event);
     case 'task-uploaded':
@@ -110,9 +110,9 @@ function describe(event: Event): string {
     case 'master-changed':
       return `${nodeOf(event)} is master (term ${event.term})`;
     case 'model-changed':
-      return `version ${event.version} of the model is the current one`;
+      return `model version ${event.version} is now current`;
     case 'events-missed':
-      return 'this node no longer has all events since then; "fsched runs" shows what became of runs';
+      return "some events are no longer retained on this node; \"fsched runs\" shows the state of runs";
     case 'events-ended':
       return event.reason;
     default:

@@ -12,15 +12,15 @@ import { show } from '../output.ts';
 export function registerInspect(program: Command, environment: Environment): void {
   program
     .command('inspect <target>')
-    .description("a node's own view, asked over libp2p, with or without a master (HOST:PORT or multiaddr)")
+    .description("show a node's local view over libp2p (HOST:PORT or multiaddr); needs no master")
     .addOption(
       new Option(
         '--token-file <file>',
-        "a join token, where this machine's node is no member (default: the key of the node in DATA-DIR)",
+        "join token, if the local node is not a member (default: use the node key in DATA-DIR)",
       ).env('FSCHED_TOKEN_FILE'),
     )
     .addOption(
-      new Option('--data-dir <dir>', 'data directory of a node of this machine')
+      new Option('--data-dir <dir>', "data directory of a local node")
         .env('FSCHED_DATA_DIR')
         .default(defaultDataDir(environment, readHost()), '$XDG_STATE_HOME/fsched'),
     )
@@ -53,7 +53,7 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   const answer = await inspectPeer(target, credential);
   if (!answer.ok) {
     const { code, message } = answer.error;
-    throw new CliError(EXIT_BY_CODE[code] ?? EXIT.REFUSED, `${target} can't be inspected: ${message}`);
+    throw new CliError(EXIT_BY_CODE[code] ?? EXIT.REFUSED, `cannot inspect ${target}: ${message}`);
   }
   show(flags, await withBackends(answer.value.view), (view) => describeView(view));
 }
@@ -87,7 +87,7 @@ async function credentialOf({ tokenFile, dataDir }: InspectFlags): Promise<Crede
   if (token.ok) return joinCredential(token.value);
   throw new CliError(
     EXIT.USAGE,
-    `the key of a member is needed, or a join token: name the --data-dir of a node of this machine; ${token.error.message}`,
+    `a member's key or a join token is required: give the --data-dir of a local node; ${token.error.message}`,
   );
 }
 

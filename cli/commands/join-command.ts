@@ -9,19 +9,19 @@ import { note, show } from '../output.ts';
 import { secondsOf } from './token.ts';
 
 const MORE = `
-Makes a join token, and prints one line for a shell of the machine that is to
-join: it writes the token into ./join-token, and starts a node there. Who reads
-the line may join, until it has been used or has expired.`;
+Creates a join token and prints a shell command to run on the new machine. The
+command writes the token to ./join-token and starts a node. Treat it as a
+secret: anyone who has it can join until the token is used up or expires.`;
 
 export function registerJoinCommand(program: Command): void {
   withApiOptions(program.command('join-command'))
-    .description('what to type on the next machine, so that it joins')
+    .description("print the command that joins another machine to the cluster")
     .addHelpText('after', MORE)
     .addOption(
-      new Option('--role <role>', 'what a node becomes by it (default: voter)').choices(MemberRole.enum),
+      new Option('--role <role>', "role of nodes that join with the token (default: voter)").choices(MemberRole.enum),
     )
-    .option('--uses <n>', 'how many nodes it lets in', '1')
-    .option('--ttl <time>', 'how long it holds, such as 10m or 24h', '1h')
+    .option('--uses <n>', "number of nodes that can join with the token", '1')
+    .option('--ttl <time>', "token lifetime, such as 10m or 24h", '1h')
     .action(tellHowToJoin);
 }
 
@@ -37,7 +37,7 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
   const through = addressesOf(members);
   const [first] = through;
   if (first === undefined)
-    throw new CliError(EXIT.FAILED, 'no member that is up tells where it is: see fsched members');
+    throw new CliError(EXIT.FAILED, "no live member advertises an address: see \"fsched members\"");
   const made = await client.post('/tokens', {
     body: {
       kind: 'join',
@@ -53,11 +53,11 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
   if (flags.json) return;
   if (isHere(first))
     note(
-      'the members tell loopback only, so this is for a second node on this machine; for others start them with --listen 0.0.0.0:8300',
+      "the members advertise only loopback addresses, so this command works only on this machine; to add other machines, restart the members with --listen 0.0.0.0:8300",
     );
   const until = expiresAt === null ? 'it is revoked' : formatMoment(expiresAt);
   const nodes = uses === null ? 'any number of nodes' : plural(uses, 'node');
-  note(`it lets in ${nodes} until ${until}; "fsched token revoke ${id}" ends it before`);
+  note(`the token admits ${nodes} until ${until}; revoke it with "fsched token revoke ${id}"`);
 }
 
 /** More of them would make the line longer, and no safer. */

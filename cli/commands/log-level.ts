@@ -7,13 +7,13 @@ import { pickMember } from '../lookup.ts';
 import { note, show } from '../output.ts';
 
 const HELP = `
-LEVEL is ${LOG_LEVELS.join(', ')}. It holds until the node is
-started again. Without a master, on the machine of the node: "kill -USR2 PID"
-has it tell everything, and a second one ends that.`;
+LEVEL is one of ${LOG_LEVELS.join(', ')}. It applies until the node
+restarts. Without a master, run "kill -USR2 PID" on the node's machine to
+toggle debug logging.`;
 
 export function registerLogLevel(program: Command): void {
   withApiOptions(program.command('log-level <level> [nodes...]'))
-    .description('how much nodes write into their logs from now on; without a node: all that are up')
+    .description("set the log level of nodes (default: all live nodes)")
     .addHelpText('after', HELP)
     .action(changeLogLevel);
 }
@@ -21,7 +21,7 @@ export function registerLogLevel(program: Command): void {
 async function changeLogLevel(wanted: string, nodes: readonly string[], flags: ApiFlags): Promise<void> {
   const level = LOG_LEVELS.find((each) => each === wanted);
   if (level === undefined)
-    throw new CliError(EXIT.USAGE, `write one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(wanted)}`);
+    throw new CliError(EXIT.USAGE, `expected one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(wanted)}`);
   const client = makeClient(flags);
   const { members } = await client.get('/cluster');
   const chosen =

@@ -17,19 +17,19 @@ const REATTACH_PAUSE_MS = 250;
 export const MENDS: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
 
 const MORE = `
-Followed to its end, it ends like "fsched run": 1 when the program failed. At a
-terminal control characters are shown as �; to a pipe or file all bytes go as
-they are.`;
+When it follows a run to the end, it exits like "fsched run": with 1 if the
+program failed. A terminal shows control characters as �; pipes and files
+receive the exact bytes.`;
 
 export function registerLogs(program: Command): void {
   withApiOptions(program.command('logs [run]'), { patient: true })
     .description("show the output of a run, or the logs of a function's direct calls")
     .option('--function <name>', 'show the recent logs of this function; -f follows them')
     .option('--request <id>', 'with --function: show only this call')
-    .option('--stderr', 'its standard error instead of its standard output')
+    .option('--stderr', "print standard error instead of standard output")
     .option('--attempt <n>', 'the output of this finished attempt, counted from 1')
-    .option('-f, --follow', 'until the run is over', true)
-    .option('--no-follow', 'only what there is now')
+    .option('-f, --follow', "follow the output until the run finishes", true)
+    .option('--no-follow', "print the output so far and exit")
     .addHelpText('after', MORE)
     .action((run: string | undefined, flags: LogsFlags, command: Command) => {
       if (run !== undefined && (flags.function ?? flags.request) === undefined)
@@ -92,7 +92,7 @@ export async function copyOutput(
       if (!MENDS.has(failure.exitCode)) throw failure;
       failures += 1;
       if (failures > REATTACH_TRIES) {
-        throw new CliError(EXIT.UNREACHABLE, `the output broke off; run "fsched logs ${id}" again`, {
+        throw new CliError(EXIT.UNREACHABLE, `the output stream was interrupted; run "fsched logs ${id}" again`, {
           cause,
         });
       }

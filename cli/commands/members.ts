@@ -9,10 +9,10 @@ import { pollCluster } from './drain.ts';
 
 export function registerMembers(program: Command): void {
   const members = withStaleOption(withApiOptions(program.command('members')))
-    .description('who takes part: role, health, how far its log is behind, version')
+    .description("list members with their role, health, replication lag and version")
     .action(listMembers);
   withApiOptions(members.command('transfer [node]'))
-    .description('have the master hand over to another voter, by its name or peer id')
+    .description("transfer leadership to another voter (name or peer id)")
     .action((node: string | undefined, _own: unknown, command: Command) =>
       transfer(node, command.optsWithGlobals()),
     );
@@ -56,7 +56,7 @@ async function transfer(wanted: string | undefined, flags: ApiFlags): Promise<vo
     members.find((member) => member.id === id)?.name ?? String(id);
   if (after.term <= begun.term || after.master === null) {
     const still =
-      after.master === null ? 'there is no master now' : `${nameOf(after.master)} is master still`;
+      after.master === null ? 'there is no master now' : `${nameOf(after.master)} is still master`;
     throw new CliError(EXIT.TIMED_OUT, `${nameOf(begun.to)} did not take over, and ${still}: see its log`);
   }
   show(flags, { master: after.master, term: after.term }, ({ master, term }) => [

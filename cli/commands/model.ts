@@ -8,22 +8,22 @@ import { note, passOn, show } from '../output.ts';
 
 export function registerModel(program: Command): void {
   const model = withApiOptions(program.command('model'))
-    .description('the predictor in use: version, scores, which nodes hold it, how generous it is')
+    .description("show the prediction model: version, scores, rollout and generosity")
     .action(showModel);
   withApiOptions(model.command('explain <task> <size>'))
-    .description('how many ways a run would get now, and why: measured points, curve, band')
+    .description("explain how many ways a run would get, with the measured and predicted curves")
     .addOption(maxSlowdownOption())
-    .option('--svg <file>', 'write it as a picture, - for standard output')
+    .option('--svg <file>', "write an SVG chart to this file (- for standard output)")
     .action((task: string, size: string, _own: unknown, command: Command) =>
       explain(task, size, command.optsWithGlobals()),
     );
   withApiOptions(model.command('select <version>'))
-    .description('go back or forth to a version (0: as shipped)')
+    .description("switch to a model version (0: the bundled model)")
     .action((version: string, _own: unknown, command: Command) =>
       selectVersion(version, command.optsWithGlobals()),
     );
   withApiOptions(model.command('train'))
-    .description('train on what was measured; kept only if it is better')
+    .description("train on the cluster's measurements; the result is used only if it scores better")
     .action((_own: unknown, command: Command) => train(command.optsWithGlobals()));
 }
 
@@ -58,9 +58,9 @@ async function save(file: string, picture: string): Promise<void> {
   try {
     await writeFile(file, picture);
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, "--svg: the picture can't be written", cause);
+    throw CliError.because(EXIT.USAGE, "--svg: cannot write the chart", cause);
   }
-  note(`the picture is in ${file}`);
+  note(`wrote the chart to ${file}`);
 }
 
 async function selectVersion(wanted: string, flags: ApiFlags): Promise<void> {

@@ -47,14 +47,14 @@ export function registerProfile(program: Command, environment: Environment): voi
     .command('profile <command...>')
     .usage('[options] -- <command...>')
     .showHelpAfterError(`(${SEPARATOR_HINT})`)
-    .description('run a program here, once, and draw how much cache it needs')
+    .description("profile a local command and plot how much cache it needs")
     .option(
       '--sizes <sizes>',
       'run once for each size, such as 1000,2000, in place of {size} or SIZE',
       parseSizes,
     )
     .option('-o, --output <file>', 'write the report to this file')
-    .option('--svg <file>', 'draw it into this file as well')
+    .option('--svg <file>', "also write an SVG chart to this file")
     .option('--llc-geometry <geometry>', "ways and their size, such as 16x2MiB (default: this machine's)")
     .option('--json', 'print JSON')
     .addHelpText('after', MORE)
@@ -84,8 +84,8 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
       break;
     }
     if (status !== 0) {
-      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || 'it said nothing'})`;
-      note(`${label} ended with ${ending}${reason}; this is what it did until then`);
+      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || "no error output"})`;
+      note(`${label} ended with ${ending}${reason}; the profile covers the execution up to that point`);
     }
     portraits.push(portraitOf(inputSize, processes.value, cache));
     if (interrupted) break;
@@ -120,7 +120,7 @@ async function cacheOf({ llcGeometry }: Flags): Promise<CacheGeometry> {
   const { domains, source } = await discoverTopology({ geometry: given?.value ?? null });
   const [first] = domains;
   if (first === undefined || source === 'assumed')
-    note('this machine does not tell its cache: give --llc-geometry; 16 ways of 1 MiB are assumed');
+    note("cannot detect this machine's cache, so assuming 16 ways of 1 MiB; set it with --llc-geometry");
   const hierarchy = first?.l2Bytes === undefined ? null : hierarchyOf(first);
   return { ways: first?.ways ?? 16, wayBytes: first?.wayBytes ?? 2 ** 20, ...hierarchy };
 }
@@ -130,19 +130,19 @@ async function toolOf(environment: Environment): Promise<OnePassTool> {
   if (valgrind === null)
     throw new CliError(
       EXIT.FAILED,
-      'valgrind is not installed: apt-get install valgrind gcc, or as your system does',
+      "valgrind is not installed: apt-get install valgrind gcc, or the equivalent on your system",
     );
   const { XDG_CACHE_HOME: given = '' } = environment;
   const cache = isAbsolute(given) ? given : join(homedir(), '.cache');
   const tool = await findOnePass(valgrind, join(cache, 'fsched'));
-  if (!tool.ok) throw new CliError(EXIT.FAILED, `valgrind's tool of fsched is missing: ${tool.error}`);
+  if (!tool.ok) throw new CliError(EXIT.FAILED, `the fsched valgrind tool is unavailable: ${tool.error}`);
   return tool.value;
 }
 
 const unwritable =
   (path: string) =>
   (cause: unknown): never => {
-    throw CliError.because(EXIT.USAGE, `${path} can't be written`, cause);
+    throw CliError.because(EXIT.USAGE, `${path} cannot be written`, cause);
   };
 
 /** A profile can take minutes, so a bad path is reported before the command runs. */

@@ -7,11 +7,11 @@ import { show } from '../output.ts';
 import { configOf } from './start.ts';
 
 const MORE = `
-For a cluster that has lost the majority of its voters for ever, or a node that
-was alone and whose log is damaged. Stop this node, and choose the member that
-knows the most: without --yes this only says what it knows. The others have to
-join the new cluster anew, with empty data directories. What was acknowledged by
-the lost voters alone is gone.`;
+Use this when a cluster has permanently lost its quorum, or when the log of a
+single-node cluster is damaged. Choose the member with the most recent log and
+stop it. Without --yes this is a dry run that shows what the node has. Other
+nodes must rejoin with empty data directories. Writes that never reached this
+node are lost, even if they were acknowledged.`;
 
 interface Flags {
   readonly dataDir?: string;
@@ -22,10 +22,10 @@ interface Flags {
 export function registerRecover(program: Command, environment: Environment): void {
   program
     .command('recover')
-    .description('make the node of a data directory a cluster of its own, with all that it knows')
+    .description("rebuild a single-node cluster from a data directory after quorum loss")
     .addHelpText('after', MORE)
-    .option('--data-dir <dir>', 'of a node that is stopped (default: that of "fsched start")')
-    .option('--yes', 'do it')
+    .option('--data-dir <dir>', "data directory of a stopped node (default: as for \"fsched start\")")
+    .option('--yes', "apply the recovery (default: dry run)")
     .option('--json', 'print JSON')
     .action((flags: Flags) => run(flags, environment));
 }
@@ -47,29 +47,29 @@ function describe(recovery: Recovery, isDone: boolean): readonly string[] {
   const { node, lastIndex, uncommitted, tasks, runs, removed, withoutFile, salvage, newClusterId } = recovery;
   const lines = [
     `node      ${node}`,
-    `knows     ${tasks} tasks and ${runs} runs, up to entry ${lastIndex} of the log`,
+    `contains  ${tasks} tasks and ${runs} runs, up to log entry ${lastIndex}`,
   ];
   if (salvage !== null) {
     const { lastIndex: last, hadIndex: had } = salvage;
-    const known = had === null ? 'how many there were is not known' : `it once had ${had} entries`;
+    const known = had === null ? "the original length of the log is unknown" : `the log had ${had} entries`;
     lines.push(
       had === last
-        ? 'damaged   the files of the log were; nothing of it is lost'
-        : `damaged   what came after entry ${last} is lost; ${known}`,
+        ? "damaged   log files were corrupt, but no entry was lost"
+        : `damaged   entries after ${last} are lost; ${known}`,
     );
   }
   if (uncommitted > 0)
-    lines.push(`maybe     the last ${uncommitted} entries may never have been acknowledged; they are kept`);
+    lines.push(`uncertain the last ${uncommitted} entries may never have been acknowledged; they are kept`);
   if (withoutFile.length > 0) lines.push(`no file   ${withoutFile.join(', ')}: upload them again`);
-  if (removed.length > 0) lines.push(`left out  ${removed.map(({ name }) => name).join(', ')}`);
+  if (removed.length > 0) lines.push(`removed   ${removed.map(({ name }) => name).join(', ')}`);
   return isDone
     ? [...lines, ...describeCluster(newClusterId)]
-    : [...lines, '', 'Nothing was changed. With --yes this node becomes a cluster of its own.'];
+    : [...lines, '', "Nothing was changed. With --yes this node becomes a single-node cluster."];
 }
 
 export const describeCluster = (id: string): readonly string[] => [
   '',
-  `It is a cluster of one node now, ${id}.`,
-  'Start it without --join. Let the others in with "fsched token create --join" and',
+  `The node is now a single-node cluster with id ${id}.`,
+  "Start it without --join. Add other nodes with \"fsched token create --join\" and",
   'empty data directories.',
 ];

@@ -10,11 +10,11 @@ import { describeCluster } from './recover.ts';
 import { configOf } from './start.ts';
 
 const MORE = `
-The node is a cluster of its own, with a new id, and knows all that the backup
-does; runs that weren't over are carried out again. Nothing is written before
-the whole file was found right. Run it as the user that the node runs as. For
-secrets put the "cluster-key" of an old member into the directory before the
-node starts.`;
+The node becomes a single-node cluster with a new id and the state in the
+backup. Unfinished runs execute again. The whole file is verified before
+anything is written. Run this as the user that runs the node. To restore
+secrets, copy the "cluster-key" of an old member into the data directory before
+starting the node.`;
 
 interface Flags {
   readonly dataDir?: string;
@@ -24,9 +24,9 @@ interface Flags {
 export function registerRestore(program: Command, environment: Environment): void {
   program
     .command('restore <file>')
-    .description('make a new cluster of a backup, in an empty data directory')
+    .description("create a new cluster from a backup")
     .addHelpText('after', MORE)
-    .option('--data-dir <dir>', 'empty, or yet to be made (default: that of "fsched start")')
+    .option('--data-dir <dir>', "empty or new data directory (default: as for \"fsched start\")")
     .option('--json', 'print JSON')
     .action((file: string, flags: Flags) => run(file, flags, environment));
 }
@@ -45,10 +45,10 @@ function describe(restored: Restored, dataDir: string): readonly string[] {
   const { takenAtMs, tasks, runs, newClusterId } = restored;
   return [
     `taken     ${formatMoment(new Date(takenAtMs).toISOString())}`,
-    `knows     ${plural(tasks, 'task')} and ${plural(runs, 'run')}`,
+    `contains  ${plural(tasks, 'task')} and ${plural(runs, 'run')}`,
     ...describeGaps(restored),
-    'tokens    those that were revoked since hold again: see "fsched token list"',
-    `is in     ${dataDir}`,
+    "tokens    any revoked after the backup are valid again: see \"fsched token list\"",
+    `directory ${dataDir}`,
     ...describeCluster(newClusterId),
   ];
 }

@@ -17,26 +17,29 @@ import { type ExecuteFlags, executeBody, sizeOf, withExecuteOptions } from './be
 import { followRun } from './watch.ts';
 
 const MORE = `
-The program's output comes on standard output and standard error, then a line
-about the run on standard error. At a terminal control characters are shown as
-�; to a pipe or file all bytes go as they are. TASK is an id, the beginning of
-one, or a function name. Ctrl-C leaves the run as it is and says how to follow
-or end it. Ends with 1 when the program failed, 7 at its time limit.
+TASK is a task id, an id prefix or a function name. The program's output goes to
+standard output and standard error, followed by a summary on standard error.
+Runs longer than a second show progress and output live. A terminal shows
+control characters as �; pipes and files receive the exact bytes. Ctrl-C
+detaches without cancelling the run. Exits with 1 if the program fails, and with
+7 at its time limit.
 
-What it waits for and writes is told as it happens, once it takes longer than a
-second. A task that was never benchmarked, and has no runs to learn from, is run
-only with --unmeasured; "fsched submit" runs it in any case.`;
+A task with no benchmark and too few runs to learn from (mode INOP) runs only
+with --unmeasured. "fsched submit" always runs it.
+
+Example:
+  fsched run sort 100000 --max-slowdown 1.1`;
 
 export function registerRun(program: Command): void {
   withExecuteOptions(program.command('run <task> [size]'))
-    .description('run a benchmarked task with an input size and wait for its end')
+    .description("run a benchmarked task and wait for its result")
     .option('--event <json>', 'the event or parameters: JSON, @FILE or @-')
     .addOption(outputDirOption())
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
-    .option('--unmeasured', 'also if nothing is known of its need for cache: with an equal share')
-    .option('--idempotency-key <key>', 'the same key again gets the same run')
+    .option('--unmeasured', "run even if the task's cache need is unknown, with an equal share of the cache")
+    .option('--idempotency-key <key>', "repeating the key returns the same run")
     .addHelpText('after', MORE)
     .action(run);
 }
@@ -88,7 +91,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
     const next = `fsched benchmark ${wanted} ${inputSize ?? '--event EVENT'}`;
     throw new CliError(
       EXIT.REFUSED,
-      `nothing was run, because nothing is known of the cache that the task needs: "${next}" measures it, and --unmeasured runs it with an equal share, as "fsched submit" does`,
+      `nothing was run, because the task's cache need is unknown (mode INOP): "${next}" measures it, and --unmeasured runs it with an equal share, as "fsched submit" does`,
     );
   }
   const { result, mode } = answer;

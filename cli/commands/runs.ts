@@ -16,14 +16,14 @@ import { type Column, formatPairs, formatTable, type Pair } from '../table.ts';
 
 export function registerRuns(program: Command): void {
   const runs = withStaleOption(withApiOptions(program.command('runs [run]')))
-    .description('runs, newest first; or all about one run')
+    .description("list runs, newest first, or show one run")
     .option('--state <state>', 'only runs in this state, such as queued, running or failed')
     .option('--task <task>', 'only runs of this task')
     .option('--search <words>', 'only runs whose id, function, node or error matches every word')
     .option('--limit <n>', 'at most this many', '20')
     .action(showRuns);
   withStaleOption(withApiOptions(runs.command('show <run>')))
-    .description('all about one run: why there, why so many ways, what sharing cost')
+    .description("show a run's placement, cache allocation and estimated slowdown")
     .action((run: string, _flags, command: Command) => showRuns(run, command.optsWithGlobals()));
 }
 
@@ -64,7 +64,7 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
     note(`${page.unsearched} older runs were not searched; add --task or --state to search further back`);
   const nameOf = flags.json || page.runs.length === 0 ? String : await nodeNames(client);
   show(flags, page, ({ runs, total }) => {
-    if (runs.length === 0) return ['no such runs: "fsched run TASK SIZE" makes one'];
+    if (runs.length === 0) return ["no matching runs: start one with \"fsched run TASK SIZE\""];
     return [...formatTable(runs, columnsOf(nameOf)), ...tellMore(total, runs.length)];
   });
 }
@@ -86,18 +86,18 @@ function describe(run: RunDetail): readonly Pair[] {
     ['command', run.command],
     ['input size', String(run.input_size)],
     ['node', run.node === null ? 'none yet' : `${run.node}, LLC domain ${run.domain}`],
-    ...(run.node_reason ? [['why there', run.node_reason] as const] : []),
+    ...(run.node_reason ? [["node reason", run.node_reason] as const] : []),
     ['ways', describeWays(run)],
     ['attempts', String(run.attempts)],
     ...describeAttempts(run),
     ...(run.waits === null ? [] : [['waits', describeWait(run.waits)] as const]),
     ...(run.waits?.turn_in_seconds
-      ? [['its turn', `in about ${formatSeconds(run.waits.turn_in_seconds)}`] as const]
+      ? [["expected start", `in about ${formatSeconds(run.waits.turn_in_seconds)}`] as const]
       : []),
     ...(run.tenant === 'default' ? [] : [['tenant', run.tenant] as const]),
     ...(run.priority === 0 ? [] : [['priority', String(run.priority)] as const]),
     ...(run.retried === 0 ? [] : [['retried', `${run.retried} times after its program failed`] as const]),
-    ...(run.rival_of ? [['second attempt at', run.rival_of] as const] : []),
+    ...(run.rival_of ? [["speculative for", run.rival_of] as const] : []),
     ...(run.race ? [['speculation', describeRace(run.race)] as const] : []),
     ...(run.requires.length === 0 ? [] : [['requires', run.requires.join(', ')] as const]),
     ...describeNeeds(run),
@@ -107,15 +107,15 @@ function describe(run: RunDetail): readonly Pair[] {
     ['started', run.started_at ?? 'not yet'],
     ['finished', run.finished_at ?? 'not yet'],
   ];
-  if (run.secrets.length > 0) pairs.push(['own secrets', run.secrets.join(', ')]);
+  if (run.secrets.length > 0) pairs.push(["run secrets", run.secrets.join(', ')]);
   if (result && result.exit_status !== null) pairs.push(['exit status', String(result.exit_status)]);
-  if (result?.warm) pairs.push(['start', 'warm: its process stood ready']);
+  if (result?.warm) pairs.push(['start', "warm (pre-started process)"]);
   if (result?.usage) pairs.push(...describeUsage(result.usage));
-  if (run.choice !== null) pairs.push(['why so many', describeChoice(run.choice)]);
+  if (run.choice !== null) pairs.push(["prediction", describeChoice(run.choice)]);
   // Nodes of older versions don't tell.
   if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
-  if (run.spread) pairs.push(['spread', 'over the nodes that have room']);
-  if (run.ways_reason) pairs.push(['in words', run.ways_reason]);
+  if (run.spread) pairs.push(['spread', "across nodes with free capacity"]);
+  if (run.ways_reason) pairs.push(["ways reason", run.ways_reason]);
   const receipt = run.receipt && describeReceipt(run.receipt);
   if (receipt) pairs.push(['alone', receipt.alone], ['sharing cost', receipt.cost]);
   if (result?.enforcement_reason) pairs.push(['enforcement', result.enforcement_reason]);
@@ -135,31 +135,31 @@ function describeWays({ ways, result }: RunDetail): string {
   const held = `${ways}${result?.enforcement ? ` (${result.enforcement})` : ''}`;
   const usual = result?.usual_ways ?? null;
   if (usual === null) return held;
-  return `${held}; ${usual === 0 ? 'now and then more' : `${usual} for most of its time`}, while others were free`;
+  return `${held}; ${usual === 0 ? "intermittently more" : `${usual} for most of its time`}, using spare ways`;
 }
 
 export const describeWait = ({ ahead, why }: NonNullable<RunDetail['waits']>): string =>
-  `${ahead === 0 ? 'next of its tenant' : `${plural(ahead, 'run')} of its tenant before it`}; ${why}`;
+  `${ahead === 0 ? "next in its tenant's queue" : `${plural(ahead, 'run')} ahead in its tenant's queue`}; ${why}`;
 
 function describeUsage(usage: NonNullable<Result['usage']>): Pair[] {
   const [user, system] = [usage.user_ns, usage.system_ns].map((ns) => formatSeconds(ns / 1e9));
   return [
-    ['CPU time', `${user} in the program, ${system} in the kernel`],
+    ['CPU time', `${user} user, ${system} system`],
     ['memory', `peak ${formatBytes(usage.peak_memory_bytes)}, ${plural(usage.minor_faults, 'minor fault')}`],
   ];
 }
 
 function describeCacheUse(use: NonNullable<Result['cache_use']>): Pair[] {
   const counters = [
-    ['cache filled', use.occupancy_bytes, ''],
+    ["cache occupancy", use.occupancy_bytes, ''],
     ['bandwidth', use.bandwidth_bytes_per_second, '/s'],
-    ['of it local', use.local_bandwidth_bytes_per_second, '/s'],
+    ["local bandwidth", use.local_bandwidth_bytes_per_second, '/s'],
   ] as const;
   return counters.map(([name, counter, per]) => {
     const show = (value: number) => formatBytes(value) + per;
     const told =
       counter && `peak ${show(counter.peak)}, mean ${show(counter.mean)}, last ${show(counter.last)}`;
-    return [name, told ?? 'not counted here'] as const;
+    return [name, told ?? "not measured on this node"] as const;
   });
 }
 

@@ -23,50 +23,53 @@ import { writeSubmission } from '../submit-batch.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
 const MORE = `
-CRON is minute, hour, day of the month, month and day of the week, or one of
-@hourly, @daily, @weekly, @monthly and @yearly. Each time that is due gets one
-run, also when the master changes. --missed says what becomes of times that
-passed while there was no master: nothing (skip), one run for the latest
-(once), or one for each of the last 24 hours (all).`;
+CRON is minute, hour, day of month, month and day of week, or one of @hourly,
+@daily, @weekly, @monthly and @yearly. Each occurrence creates one run, even
+across a failover. --missed handles occurrences that passed without a master:
+ignore them (skip), run the latest (once), or run all from the last 24 hours
+(all).
+
+Example:
+  fsched schedule add nightly report --cron '0 3 * * *'`;
 
 export function registerSchedule(program: Command): void {
   const schedule = withStaleOption(withApiOptions(program.command('schedule')))
-    .description('functions that are run by the clock: add, list, show, pause, resume, delete')
+    .description("manage cron schedules")
     .action((flags: ApiFlags) => list(flags));
   withRecurringOptions(withApiOptions(schedule.command('add <name> <function>')))
-    .description('have a function run at the times of a cron expression')
-    .requiredOption('--cron <cron>', "when, such as '*/5 * * * *'")
-    .option('--timezone <zone>', 'in which that is meant, such as Europe/Berlin (default: UTC)')
-    .option('--input-size <n>', 'input size of its runs')
-    .option('--parameters <json>', 'parameters of its runs, as for submit')
+    .description("run a function on a cron schedule")
+    .requiredOption('--cron <cron>', "cron expression, such as '*/5 * * * *'")
+    .option('--timezone <zone>', "time zone of --cron, such as Europe/Berlin (default: UTC)")
+    .option('--input-size <n>', "input size of each run")
+    .option('--parameters <json>', "parameters of each run, as for submit")
     .addOption(raceOption())
     .addOption(maxSlowdownOption())
     .addOption(
-      new Option('--missed <which>', 'missed times that are made up for (default: once)').choices(
+      new Option('--missed <which>', "which missed occurrences to run (default: once)").choices(
         Missed.enum,
       ),
     )
     .addOption(
-      new Option('--overlap <how>', 'while its last run is not over (default: allow)').choices(Overlap.enum),
+      new Option('--overlap <how>', "what to do if the previous run has not finished (default: allow)").choices(Overlap.enum),
     )
     .addHelpText('after', MORE)
     .action((name: string, functionName: string, _own: unknown, command: Command) =>
       add(name, functionName, command.optsWithGlobals()),
     );
   withStaleOption(withApiOptions(schedule.command('list')))
-    .description('all schedules, and when each is next due')
+    .description("list schedules and their next run times")
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withStaleOption(withApiOptions(schedule.command('show <name>')))
-    .description('one schedule, its last run, and why there was none')
+    .description("show a schedule with its last run and last skipped occurrence")
     .action((name: string, _own: unknown, command: Command) => showOne(name, command.optsWithGlobals()));
   withApiOptions(schedule.command('pause <name>'))
-    .description('make no runs until it is resumed')
+    .description("stop creating runs until the schedule is resumed")
     .action((name: string, _own: unknown, command: Command) => pause(name, true, command.optsWithGlobals()));
   withApiOptions(schedule.command('resume <name>'))
-    .description('go on with the next time that is due')
+    .description("resume a schedule at its next occurrence")
     .action((name: string, _own: unknown, command: Command) => pause(name, false, command.optsWithGlobals()));
   withApiOptions(schedule.command('delete <name>'))
-    .description('make no more runs; those that were made stay')
+    .description("delete a schedule; its existing runs remain")
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
@@ -84,7 +87,7 @@ interface AddFlags extends ApiFlags, UrgencyFlags {
 async function add(name: string, functionName: string, flags: AddFlags): Promise<void> {
   const { cron, timezone, inputSize, parameters, maxSlowdown, missed, overlap } = flags;
   if (inputSize !== undefined && parameters !== undefined)
-    throw new CliError(EXIT.USAGE, '--input-size: write it into the parameters, as {"input_size": 1000}');
+    throw new CliError(EXIT.USAGE, "--input-size cannot be combined with --parameters: put it in the parameters, as {\"input_size\": 1000}");
   const request: ScheduleRequest = {
     ...urgencyOf(flags),
     name,
@@ -123,7 +126,7 @@ async function list(flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).get('/schedules');
   show(flags, answer, ({ schedules }) =>
     schedules.length === 0
-      ? ['no schedules: "fsched schedule add NAME FUNCTION --cron CRON" makes one']
+      ? ["no schedules: \"fsched schedule add NAME FUNCTION --cron CRON\" creates one"]
       : formatTable(schedules, withTenantColumn(schedules, COLUMNS)),
   );
 }
@@ -174,5 +177,5 @@ async function pause(name: string, paused: boolean, flags: ApiFlags): Promise<vo
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).delete('/schedules/{name}', { path: { name } });
-  show(flags, answer, () => [`schedule ${name} is deleted`]);
+  show(flags, answer, () => [`schedule ${name} deleted`]);
 }

@@ -16,21 +16,27 @@ import { onInterrupt } from '../signals.ts';
 import { explainStartFailure } from '../start-failure.ts';
 
 const MORE = `
-Every option can also be given in the environment (--data-dir: FSCHED_DATA_DIR)
-or in the file (--data-dir: {"dataDir": …}). Flags win over environment over
-file over defaults. Without --join the node is a cluster of one.
+Each option can also be an environment variable (--data-dir: FSCHED_DATA_DIR) or
+a key in the --config file ({"dataDir": …}). Flags override the environment,
+which overrides the file. Without --join a new node forms its own cluster.
 
-When it serves it prints a line of JSON to standard output,
-{"event":"ready","peer":…,"mesh":[…],"rest":"http://…"}; logs go to standard
-error. SIGINT or SIGTERM stops it once its runs are over, or --drain-timeout has
-passed; a second one ends the runs at once, a third the node whatever it does.
-SIGUSR2 makes it log everything, and another ends that.
-SIGHUP makes it read --config and --tls-cert again, and the log says what
-changed and what needs a restart; without either it stops the node, too.`;
+Logs go to standard error. When ready, the node prints to standard output:
+{"event":"ready","peer":…,"mesh":[…],"rest":"http://…"}
+
+Signals:
+  SIGINT, SIGTERM  stop after the node's runs finish, or after --drain-timeout;
+                   a second signal kills the runs, a third exits immediately
+  SIGUSR2          toggle debug logging
+  SIGHUP           reload --config and --tls-cert, and log what changed and what
+                   needs a restart; with neither option, stop the node
+
+Examples:
+  fsched start
+  fsched start --listen 0.0.0.0:8300 --join 10.0.0.1:8300 --token-file token`;
 
 export function registerStart(program: Command, environment: Environment): void {
   withNodeOptions(program.command('start'))
-    .description('run a node on this machine until it is told to stop')
+    .description("start a node in the foreground")
     .addHelpText('after', MORE)
     .action((flags: NodeFlags) => start(flags, environment));
 }
@@ -126,7 +132,7 @@ interface Launched {
 async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>): Promise<void> {
   const [next] = await Promise.all([
     reading.catch((error: unknown) => {
-      logger.error({}, `the configuration stays as it was: ${messageOf(error)}`);
+      logger.error({}, `reload failed, so the configuration is unchanged: ${messageOf(error)}`);
       return null;
     }),
     daemon.reload(),
@@ -134,9 +140,9 @@ async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>
   if (next === null) return;
   const { changed, needRestart } = daemon.configure(next);
   if (changed.logLevel !== undefined) logger.level = changed.logLevel;
-  logger.info({ changed }, 'the configuration was read again');
+  logger.info({ changed }, "configuration reloaded");
   if (needRestart.length > 0)
-    logger.warn({ needRestart }, 'some of what is new in the configuration holds only after a restart');
+    logger.warn({ needRestart }, "some configuration changes take effect only after a restart");
 }
 
 /** The daemon is most of the program, so only this command loads it. */
@@ -159,7 +165,7 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
   });
   endOnMistakes(logger);
   for (const { variable, meant } of unknownVariables(environment))
-    logger.warn({ variable }, `there is no option ${variable}; did you mean ${meant}?`);
+    logger.warn({ variable }, `unknown option ${variable}; did you mean ${meant}?`);
   try {
     const searchPath = searchPathOf(environment);
     const daemon = await startDaemon(config, { logger, searchPath, environment, lang: environment.LANG });

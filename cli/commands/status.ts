@@ -10,7 +10,7 @@ import { formatPairs, type Pair } from '../table.ts';
 
 export function registerStatus(program: Command): void {
   withStaleOption(withApiOptions(program.command('status')))
-    .description('the cluster in a few lines: master, term, health, members, free ways')
+    .description("show a cluster summary: master, health, members and free ways")
     .action(showStatus);
 }
 
@@ -49,7 +49,7 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
     alive.reduce((total, member) => total + (ways(member) ?? 0), 0);
   const enforcement = [...new Set(alive.map((member) => member.enforcement ?? 'unknown'))].join(', ');
   const onlyRun = cluster.members.filter((member) => !member.may_vote).length;
-  const workers = onlyRun === 0 ? '' : `, ${plural(onlyRun, 'worker')} that never vote`;
+  const workers = onlyRun === 0 ? '' : `, ${plural(onlyRun, 'worker')} (non-voting)`;
   const master = cluster.members.find((member) => member.id === cluster.master);
   return [
     ['master', master === undefined ? (cluster.master ?? 'none now') : `${master.name} (${master.host})`],

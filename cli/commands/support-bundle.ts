@@ -17,15 +17,15 @@ import { type Sections, sectionsOf } from '../support/sections.ts';
 import { type NodeFlags, withNodeOptions } from './start.ts';
 
 const MORE = `
-For whoever helps. Works with or without a master, and while the node is down;
-of a node that runs it finds out by itself with which options it was started, so
-that --data-dir is enough. Tokens, keys and passwords are taken out, and neither
-programs nor parameters nor outputs are in it; names and addresses are. Look into
-it before you send it: tar -xzf FILE. The packaged node needs no options.`;
+Works without a master, and while the node is down. The options of a running
+node are detected, so --data-dir is enough; the packaged node needs no options.
+Tokens, keys and passwords are redacted. Programs, parameters and outputs are
+not included, but names and addresses are. Review the archive before you share
+it: tar -xzf FILE.`;
 
 export function registerSupportBundle(program: Command, environment: Environment): void {
   withNodeOptions(program.command('support-bundle [file]'))
-    .description('one archive of what helps to find out what is wrong with a node')
+    .description("collect a node's diagnostics into one archive")
     .addHelpText('after', MORE)
     .option('--json', 'print JSON')
     .action((file: string | undefined, flags: Flags) => bundle(file, flags, environment));
@@ -49,11 +49,11 @@ async function bundle(given: string | undefined, { json, ...flags }: Flags, envi
   const archive = await pack(files, (text) => redactor.redact(text));
   const file = given ?? `fsched-support-${new Date().toISOString().replace(/\D/g, '').slice(0, 14)}.tar.gz`;
   await writeFile(file, archive, { mode: 0o600, flag: 'wx' }).catch((cause: unknown) => {
-    throw CliError.because(EXIT.FAILED, 'the archive is not written', cause);
+    throw CliError.because(EXIT.FAILED, "cannot write the archive", cause);
   });
   show({ json }, { file, size: archive.length, files: Object.keys(files), missing }, () => [
-    `${file} has ${formatBytes(archive.length)}: ${plural(Object.keys(files).length, 'file')}, without the secrets of this node`,
-    ...Object.entries(missing).map(([name, why]) => `without ${name}: ${why}`),
+    `wrote ${file} (${formatBytes(archive.length)}): ${plural(Object.keys(files).length, 'file')}, with this node's secrets redacted`,
+    ...Object.entries(missing).map(([name, why]) => `skipped ${name}: ${why}`),
   ]);
 }
 

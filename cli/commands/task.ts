@@ -36,32 +36,32 @@ import { checkReadable, throughElections } from '../upload.ts';
 export function registerTask(program: Command): void {
   const task = program
     .command('task')
-    .description('upload, list, show or delete tasks: files that can be run');
+    .description("manage tasks (uploaded programs and function versions)");
   withSettingsOptions(withNeedsOptions(withApiOptions(task.command('upload <file>'), { patient: true })))
     .description('upload a file; prints the id of the new task')
     .option('--name <name>', "function name for submit (default: the file's name without extension)")
-    .option('--command <command>', "how to start it (default: by the file's extension or #! line)")
+    .option('--command <command>', "command that starts the file (default: by its extension or #! line)")
     .option(
       '--entry <path>',
-      'unpack the file (.tar, .tar.gz, .tgz, .zip) for each run, and start this of it',
+      "program to start inside an archive (.tar, .tar.gz, .tgz, .zip)",
     )
-    .option('--warm <n>', 'interpreters that stand ready for its next runs on each node (default: 0)')
-    .option('--max-running <n>', 'runs of its function at a time, in the whole cluster (default: as before)')
+    .option('--warm <n>', "pre-warmed interpreters on each node that recently ran the task (default: 0)")
+    .option('--max-running <n>', "concurrency limit of the function in the cluster (default: unchanged)")
     .addOption(secretOption())
     .action(upload);
   withStaleOption(withApiOptions(task.command('list')))
-    .description('tasks, newest first')
-    .option('--limit <n>', 'at most this many', '100')
+    .description("list tasks, newest first")
+    .option('--limit <n>', "maximum number of entries to list", '100')
     .action(list);
   withStaleOption(withApiOptions(task.command('show <task>')))
-    .description('a task and what was measured of it; by id, beginning of an id, NAME or NAME@VERSION')
+    .description("show a task and its profiles (id, id prefix, NAME or NAME@VERSION)")
     .action(showTask);
   withApiOptions(task.command('limit <task> <runs>'))
-    .description('how many runs of a function there may be at a time in the whole cluster, or none')
+    .description("set a function's cluster-wide concurrency limit (a number, or none)")
     .action(limitTask);
   withApiOptions(task.command('delete <task>'))
-    .description('forget a task and what was measured of it; its runs that are over stay listed')
-    .option('--force', 'cancel its runs that wait or run (default: refuse while there are any)')
+    .description("delete a task and its profiles; its finished runs remain")
+    .option('--force', "cancel the task's unfinished runs (default: fail if there are any)")
     .action(deleteTask);
 }
 
@@ -108,7 +108,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   const answer = await firstTasks(makeClient(flags), wholeNumber('--limit', flags.limit));
   show(flags, answer, ({ tasks, total }) =>
     tasks.length === 0
-      ? ['no tasks yet: "fsched task upload FILE" makes one']
+      ? ["no tasks yet: \"fsched task upload FILE\" creates one"]
       : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...tellMore(total, tasks.length)],
   );
 }
@@ -125,7 +125,7 @@ async function showTask(wanted: string, flags: ApiFlags): Promise<void> {
 }
 
 const saysLimit = ({ max_running: most }: Task): string =>
-  most === null ? 'as many runs as there is room for' : `${most} runs at a time`;
+  most === null ? "no concurrency limit" : `${most} runs at a time`;
 
 async function limitTask(wanted: string, runs: string, flags: ApiFlags): Promise<void> {
   const parsed = readInteger(runs);
@@ -143,8 +143,8 @@ async function deleteTask(wanted: string, flags: ApiFlags & { readonly force?: t
   const path = await pathTo(client, wanted);
   const answer = await client.delete('/tasks/{task_id}', { path, query: { force: flags.force } });
   show(flags, answer, ({ task_id: id, name, cancelled_runs: cancelled }) => [
-    `task ${id} (${name}) is deleted`,
-    ...(cancelled.length === 0 ? [] : [`runs cancelled for it: ${cancelled.length}`]),
+    `task ${id} (${name}) deleted`,
+    ...(cancelled.length === 0 ? [] : [`runs cancelled: ${cancelled.length}`]),
   ]);
 }
 
@@ -158,16 +158,16 @@ const describe = (task: TaskDetail): readonly string[] => [
     ['command', task.command ?? 'none: give --command when you run it'],
     ...(task.entry === null || task.deployment?.handler
       ? []
-      : [['starts', `${task.entry} of the archive`] as const]),
+      : [['starts', `${task.entry} in the archive`] as const]),
     ...Object.entries(task.environment).map(([name, value]) => ['variable', `${name}=${value}`] as const),
     ...(task.secrets.length === 0 ? [] : [['secrets', task.secrets.join(', ')] as const]),
-    ...(task.warm === 0 ? [] : [['stand ready', `${task.warm} on each node that ran it lately`] as const]),
-    ...(task.max_running === null ? [] : [['at most', saysLimit(task)] as const]),
+    ...(task.warm === 0 ? [] : [["warm pool", `${task.warm} on each node that ran it recently`] as const]),
+    ...(task.max_running === null ? [] : [["run limit", saysLimit(task)] as const]),
     ...describeFunction(task),
     ...describeNeeds(task),
     ['created', task.created_at],
   ]),
   ...(task.drift === null ? [] : ['', ...wrap(`Since ${task.drift.since} ${task.drift.message}.`)]),
-  ...(task.profiles.length === 0 ? ['never benchmarked: "fsched benchmark TASK SIZE" does'] : []),
+  ...(task.profiles.length === 0 ? ["never benchmarked: run \"fsched benchmark TASK SIZE\""] : []),
   ...task.profiles.flatMap((profile) => ['', ...describeProfile(profile)]),
 ];

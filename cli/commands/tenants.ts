@@ -7,30 +7,33 @@ import { describeRetention, type RetentionFlags, retentionOf, withRetentionOptio
 import { type Column, formatTable } from '../table.ts';
 
 const MORE = `
-Where ways are scarce, tenants get them in the ratio of their weights. acme.web is
-a part of acme: it has its share of what acme has, and counts for its limits. A
-token of a tenant (fsched token create --of NAME) touches nothing else.
-A limit is a number, or none.`;
+When ways are scarce, tenants share them in proportion to their weights.
+acme.web is a sub-tenant of acme: it gets part of acme's share and counts toward
+acme's limits. A tenant's token (fsched token create --of NAME) can access only
+that tenant and its sub-tenants. Each limit is a number, or none.
+
+Example:
+  fsched tenants set acme --weight 3 --runs 64`;
 
 export function registerTenants(program: Command): void {
   const tenants = withApiOptions(program.command('tenants'))
-    .description('who shares the cluster, what each may have and has')
+    .description("manage tenants and their quotas")
     .addHelpText('after', MORE)
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(tenants.command('list'))
-    .description('the same')
+    .description("list tenants with their quotas and usage")
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withRetentionOptions(withApiOptions(tenants.command('set <name>')))
-    .description('make a tenant, or change what is named of one')
-    .option('--weight <n>', 'its part of scarce ways, relative to others (1 for a new one)')
-    .option('--runs <limit>', 'at most so many runs at the same time')
-    .option('--ways <limit>', 'at most so many ways at the same time')
-    .option('--way-seconds <limit>', 'at most so many ways times seconds a day (UTC)')
-    .option('--queued <limit>', 'at most so many runs that wait')
-    .option('--stored <limit>', 'at most so much of uploaded files, such as 2GiB')
+    .description("create a tenant, or update the given settings")
+    .option('--weight <n>', "fair-share weight (1 for a new tenant)")
+    .option('--runs <limit>', "maximum concurrent runs")
+    .option('--ways <limit>', "maximum ways allocated at a time")
+    .option('--way-seconds <limit>', "maximum way-seconds per day (UTC)")
+    .option('--queued <limit>', "maximum queued runs")
+    .option('--stored <limit>', "storage quota for files, such as 2GiB")
     .action((name: string, _own: unknown, command: Command) => set(name, command.optsWithGlobals()));
   withApiOptions(tenants.command('delete <name>'))
-    .description('delete one that has no parts, tasks and runs any more')
+    .description("delete a tenant that has no sub-tenants, tasks or runs")
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 

@@ -18,37 +18,41 @@ import { note, show } from '../output.ts';
 import { type Column, formatTable } from '../table.ts';
 
 const MORE = `
-Whoever asks a node shows a token of the kind that "create" makes, or is root or
-the user of the node on its own machine. fsched takes its token from
---api-token-file, FSCHED_API_TOKEN, FSCHED_API_TOKEN_FILE, or, for a node on
-this machine, from its data directory (FSCHED_DATA_DIR), the first of these.`;
+API requests need a token, except local requests from root and, if runs are
+isolated from it, the node's user. fsched uses the first of --api-token-file,
+FSCHED_API_TOKEN, FSCHED_API_TOKEN_FILE and, for a local node, the token in its
+data directory (FSCHED_DATA_DIR).
+
+Examples:
+  fsched token create --name ci --scope submit --ttl 90d
+  fsched token create --join --role worker --uses 3`;
 
 export function registerToken(program: Command): void {
   const token = withApiOptions(program.command('token'))
-    .description('tokens for the API and for nodes that join: make, list, revoke, rotate')
+    .description("manage API tokens and join tokens")
     .addHelpText('after', MORE)
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(token.command('create'))
-    .description('make a token and print it, this once')
-    .option('--join', 'for a node that joins (default: for the API)')
+    .description("create a token and print it; it is shown only once")
+    .option('--join', "create a join token (default: an API token)")
     .option('--aws', 'print credentials for AWS Lambda clients')
-    .option('--name <name>', 'a name for people')
-    .addOption(new Option('--scope <scope>', 'what its bearer may (default: submit)').choices(SCOPES))
+    .option('--name <name>', "display name of the token")
+    .addOption(new Option('--scope <scope>', "permissions of the token (default: submit)").choices(SCOPES))
     .addOption(
-      new Option('--role <role>', 'what a node becomes by it (default: voter)').choices(MemberRole.enum),
+      new Option('--role <role>', "role of nodes that join with the token (default: voter)").choices(MemberRole.enum),
     )
-    .option('--of <tenant>', 'whose things alone its bearer may touch (default: of all)')
-    .option('--uses <n>', 'how many nodes it lets in, or unlimited (default: 1)')
-    .option('--ttl <time>', 'how long it holds, such as 24h or 90d, or never')
+    .option('--of <tenant>', "restrict the token to this tenant (default: all tenants)")
+    .option('--uses <n>', "number of nodes that can join, or unlimited (default: 1)")
+    .option('--ttl <time>', "token lifetime, such as 24h or 90d, or never")
     .action((_own: unknown, command: Command) => create(command.optsWithGlobals()));
   withApiOptions(token.command('list'))
-    .description('the tokens that there are, newest first, without their texts')
+    .description("list tokens, newest first, without their secrets")
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withApiOptions(token.command('revoke <id>'))
-    .description('let nobody in by it any more (an id or its beginning)')
+    .description("revoke a token (id or id prefix)")
     .action((id: string, _own: unknown, command: Command) => revoke(id, command.optsWithGlobals()));
   withApiOptions(token.command('rotate <id>'))
-    .description('print a new one with the same properties, and revoke this one')
+    .description("replace a token with a new one that has the same properties")
     .action((id: string, _own: unknown, command: Command) => rotate(id, command.optsWithGlobals()));
 }
 
@@ -68,8 +72,8 @@ async function create(flags: CreateFlags): Promise<void> {
   const foreign = join ? { '--scope': scope, '--of': of, '--aws': aws } : { '--role': role, '--uses': uses };
   for (const [flag, value] of Object.entries(foreign)) {
     if (value === undefined) continue;
-    const advice = join ? 'leave it out, or leave out --join' : 'give --join beside it';
-    throw new CliError(EXIT.USAGE, `${flag} is not for this kind of token: ${advice}`);
+    const advice = join ? "omit it, or omit --join" : "add --join";
+    throw new CliError(EXIT.USAGE, `${flag} does not apply to this kind of token: ${advice}`);
   }
   const body: TokenRequest = {
     kind: join ? 'join' : 'api',
@@ -87,10 +91,10 @@ async function create(flags: CreateFlags): Promise<void> {
 /** Of a `--ttl`, which says its unit. */
 export function secondsOf(ttl: string): number {
   const usage = (why: string) => new CliError(EXIT.USAGE, `--ttl: ${why}`);
-  if (readNumber(ttl).ok) throw usage(`say in which unit: ${ttl}h or ${ttl}d, or never`);
+  if (readNumber(ttl).ok) throw usage(`missing unit: use ${ttl}h or ${ttl}d, or never`);
   const parsed = parseDuration(60_000, 3_650 * 86_400_000)(ttl);
   if (!parsed.ok)
-    throw usage(`write a time from 1m to 3650d such as 24h or 90d, or never, not ${JSON.stringify(ttl)}`);
+    throw usage(`expected a duration from 1m to 3650d such as 24h or 90d, or never, not ${JSON.stringify(ttl)}`);
   warnIfAmbiguous('--ttl', 'TIME', ttl, parsed.value);
   return Math.round(parsed.value / 1000);
 }
@@ -102,12 +106,12 @@ function reveal(flags: ApiFlags, made: NewToken): void {
   );
   if (flags.json) return;
   const until = made.expires_at === null ? 'until it is revoked' : `until ${formatMoment(made.expires_at)}`;
-  note(`token ${made.id} for ${purposeOf(made)}, good ${until}; it is shown this once`);
+  note(`token ${made.id} for ${purposeOf(made)}, valid ${until}; it is shown only once`);
 }
 
 const purposeOf = ({ kind, scope, tenant, role, uses }: Token): string => {
   if (kind === 'api')
-    return `the API with the scope ${scope}${tenant === null ? '' : `, of ${tenant} alone`}`;
+    return `the API with the scope ${scope}${tenant === null ? '' : `, restricted to tenant ${tenant}`}`;
   return `${uses === null ? 'any number of nodes' : uses === 1 ? 'one node' : `${uses} nodes`} as ${role}`;
 };
 
@@ -135,7 +139,7 @@ const fetchTokens = (flags: ApiFlags) => makeClient(flags).get('/tokens');
 
 async function list(flags: ApiFlags): Promise<void> {
   show(flags, await fetchTokens(flags), ({ tokens }) =>
-    tokens.length === 0 ? ['no tokens: "fsched token create" makes one'] : formatTable(tokens, COLUMNS),
+    tokens.length === 0 ? ["no tokens: \"fsched token create\" creates one"] : formatTable(tokens, COLUMNS),
   );
 }
 
@@ -155,7 +159,7 @@ async function find(wanted: string, flags: ApiFlags): Promise<Token> {
   if (/^fs[aj]_/.test(wanted))
     throw new CliError(
       EXIT.USAGE,
-      'ID: write the id of the token, not the token; "fsched token list" lists them',
+      "ID: expected the token's id, not its secret; \"fsched token list\" lists them",
     );
   const { tokens } = await fetchTokens(flags);
   const exact = tokens.find(({ id }) => id === wanted);

@@ -4,14 +4,14 @@ import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { mayColour, show } from '../output.ts';
 
 const MORE = `
-Shows nodes with their caches, tenants and runs, as they change; "?" lists the
-keys. It goes on while there is no master, and while the node is restarted. To a
-file or pipe, and with --json, it shows everything once.`;
+Shows nodes, caches, tenants and runs live; press ? for the keys. It continues
+without a master and across node restarts. With --json, or when the output is a
+file or pipe, it prints one snapshot.`;
 
 export function registerTop(program: Command, environment: Environment): void {
   withApiOptions(program.command('top'))
-    .description('the cluster live: nodes, caches, tenants, runs; cancel one, or look into it')
-    .option('--once', 'show it once and end')
+    .description("monitor nodes, caches, tenants and runs interactively")
+    .option('--once', "print one snapshot and exit")
     .addHelpText('after', MORE)
     .action((flags: TopFlags) => top(flags, mayColour(environment)));
 }

@@ -17,14 +17,14 @@ import { describeWait } from './runs.ts';
 const POLL_MS = 400;
 
 const MORE = `
-What the program writes comes on standard output and standard error as it is
-written; what becomes of the run on standard error. With --json its output is
-in the JSON that is printed at its end. Ctrl-C leaves the run as it is. Ends
-like "fsched run": with 1 when the program failed, 7 at its time limit.`;
+Streams the program's standard output and standard error, and reports state
+changes on standard error. With --json the output is part of the final JSON.
+Ctrl-C detaches without cancelling the run. Exits with 1 if the program fails,
+and with 7 at its time limit.`;
 
 export function registerWatch(program: Command): void {
   withApiOptions(program.command('watch <run>'), { patient: true })
-    .description('follow a run to its end: what it waits for, where it runs, what it writes')
+    .description("follow a run's state and output until it finishes")
     .addHelpText('after', MORE)
     .action(watch);
 }

@@ -10,32 +10,32 @@ import { show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
 const MORE = `
-Each run that is over is posted as JSON, at least once: {"type": "run.failed",
-"timestamp", "data"}. It is signed as Standard Webhooks has it, by the secret in
-FILE, such as "openssl rand -base64 32" makes, so that any of their libraries
-can check it. Until the answer is 2xx it is tried again, for 24 hours.
+Each finished run is posted as JSON, at least once: {"type": "run.failed",
+"timestamp", "data"}. Requests carry a Standard Webhooks signature made with the
+secret in --secret-file; create one with "openssl rand -base64 32". Delivery is
+retried for 24 hours until the response is 2xx.
 
-With --tenant it receives the runs of that tenant and its sub-tenants; without,
-those of all tenants. --function names a function of that tenant, or of the
-default tenant.`;
+With --tenant a webhook receives the runs of that tenant and its sub-tenants;
+without, those of all tenants. --function names a function of that tenant, or of
+the default tenant.`;
 
 export function registerWebhook(program: Command): void {
   const webhook = withStaleOption(withApiOptions(program.command('webhook')))
-    .description('URLs that are told when runs are over: add, list, delete')
+    .description("manage webhooks for finished runs")
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(webhook.command('add <name> <url>'))
-    .description('have runs that are over told to a URL')
-    .requiredOption('--secret-file <file>', 'what events are signed by, in base64')
-    .option('--function <function>', 'only of this function (default: of all)')
+    .description("create a webhook that posts finished runs to a URL")
+    .requiredOption('--secret-file <file>', "file with the signing secret, in base64")
+    .option('--function <function>', "only runs of this function (default: all)")
     .addHelpText('after', MORE)
     .action((name: string, url: string, _own: unknown, command: Command) =>
       add(name, url, command.optsWithGlobals()),
     );
   withStaleOption(withApiOptions(webhook.command('list')))
-    .description('all webhooks, and what they did not take')
+    .description("list webhooks and their delivery failures")
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withApiOptions(webhook.command('delete <name>'))
-    .description('tell it of no more runs')
+    .description("delete a webhook")
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
@@ -56,12 +56,12 @@ async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
 
 async function add(name: string, url: string, flags: AddFlags): Promise<void> {
   const secret = await readSmallFile(flags.secretFile).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, "--secret-file can't be read", cause);
+    throw CliError.because(EXIT.USAGE, "--secret-file cannot be read", cause);
   });
   const body: WebhookRequest = { name, url, function_name: flags.function, secret: secret.trim() };
   const client = await webhookClient(flags);
   show(flags, await client.post('/webhooks', { body }), () => [
-    `webhook ${name} is told of runs from now on`,
+    `webhook ${name} created`,
   ]);
 }
 
@@ -84,7 +84,7 @@ async function list(flags: ApiFlags): Promise<void> {
   const columns = answer.webhooks.some(({ tenant }) => tenant) ? [...COLUMNS, TENANT_COLUMN] : COLUMNS;
   show(flags, answer, ({ webhooks }) =>
     webhooks.length === 0
-      ? ['no webhooks: "fsched webhook add NAME URL --secret-file FILE" makes one']
+      ? ["no webhooks: \"fsched webhook add NAME URL --secret-file FILE\" creates one"]
       : [...formatTable(webhooks, columns), ...webhooks.flatMap(complaints)],
   );
 }
@@ -93,13 +93,13 @@ function complaints(webhook: Webhook): readonly string[] {
   const { tenant, trouble, last_given_up: lost } = webhook;
   const name = tenant ? `${webhook.name} (tenant ${tenant})` : webhook.name;
   return [
-    ...(trouble === null ? [] : wrap(`${name} did not take the latest event: ${trouble}`)),
-    ...(lost === null ? [] : wrap(`${name} was never told of run ${lost.run_id}: ${lost.reason}`)),
+    ...(trouble === null ? [] : wrap(`${name}: the latest delivery failed: ${trouble}`)),
+    ...(lost === null ? [] : wrap(`${name}: gave up delivering run ${lost.run_id}: ${lost.reason}`)),
   ];
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
   const client = await webhookClient(flags);
   const answer = await client.delete('/webhooks/{name}', { path: { name } });
-  show(flags, answer, () => [`webhook ${name} is deleted`]);
+  show(flags, answer, () => [`webhook ${name} deleted`]);
 }

@@ -20,22 +20,21 @@ const SHOWN_TENANTS = 8;
 const MORE = `
 Policies:
   first-come   one queue: no tenants, quotas or priorities
-  least-ways   each run gets the ways that it needs, and none that only help
-  whole-cache  each run has an LLC domain for itself
+  least-ways   each run gets only the ways that it needs
+  whole-cache  each run gets a whole LLC domain
 
-What it can't know: how much faster or slower a run would be with other ways or
-on another CPU (each takes as long as it took), what nobody submitted because it
-was slow, and nodes that came, went or were drained meanwhile. Benchmarks,
-failed attempts and limits of way-seconds a day are left out. So compare
-OTHERWISE with REPLAYED, not with what was.`;
+Each run keeps its recorded duration, whatever its ways or CPU. The replay
+ignores changes in demand, nodes that joined, left or were drained, benchmarks,
+failed attempts and daily way-second quotas. Compare SCENARIO with REPLAYED
+rather than with RECORDED.`;
 
 export function registerWhatIf(program: Command): void {
   withApiOptions(program.command('what-if'))
-    .description('how long the runs that are over would have waited on other nodes')
-    .option('--add-node <waysxcpus>', 'one node more, such as 16x8; may be repeated', takeNode)
-    .option('--remove-node <name>', 'without this node; may be repeated', takeName)
-    .option('--more-ways <n>', 'so many ways more in each cache; -1: one fewer', takeWays)
-    .addOption(new Option('--policy <name>', 'by this policy').choices(Object.keys(POLICIES)))
+    .description("replay finished runs to estimate queue times with other nodes or policies")
+    .option('--add-node <waysxcpus>', "add a node, such as 16x8; repeatable", takeNode)
+    .option('--remove-node <name>', "remove this node; repeatable", takeName)
+    .option('--more-ways <n>', "add N ways to each cache; a negative N removes ways", takeWays)
+    .addOption(new Option('--policy <name>', "use this scheduling policy").choices(Object.keys(POLICIES)))
     .addHelpText('after', MORE)
     .action(whatIf);
 }
@@ -55,7 +54,7 @@ interface WhatIfFlags extends ApiFlags {
 function takeNode(written: string, before: readonly Size[] = []): readonly Size[] {
   const [, ways = 0, cpus = 0] = (/^(\d{1,3})x(\d{1,4})$/.exec(written) ?? []).map(Number);
   if (ways < 1 || ways > MAX_WAYS || cpus < 1)
-    throw new CliError(EXIT.USAGE, `--add-node: write WAYSxCPUS, such as 16x8, with 1 to ${MAX_WAYS} ways`);
+    throw new CliError(EXIT.USAGE, `--add-node: expected WAYSxCPUS, such as 16x8, with 1 to ${MAX_WAYS} ways`);
   return [...before, { ways, cpus }];
 }
 
@@ -63,7 +62,7 @@ const takeName = (written: string, before: readonly string[] = []): readonly str
 
 function takeWays(written: string): number {
   if (/^[+-]?\d{1,2}$/.test(written)) return Number(written);
-  throw new CliError(EXIT.USAGE, `--more-ways: write a whole number from -${MAX_WAYS} to ${MAX_WAYS}`);
+  throw new CliError(EXIT.USAGE, `--more-ways: expected a whole number from -${MAX_WAYS} to ${MAX_WAYS}`);
 }
 
 async function whatIf(flags: WhatIfFlags): Promise<void> {
@@ -72,7 +71,7 @@ async function whatIf(flags: WhatIfFlags): Promise<void> {
   const { runs } = await pageOfRuns(client, { limit: MAX_KEPT_RUNS });
   const past = runs.toReversed().flatMap(pastOf);
   if (past.length === 0)
-    throw new CliError(EXIT.NOT_FOUND, 'no run is over yet, so there is nothing to replay');
+    throw new CliError(EXIT.NOT_FOUND, "no run has finished yet, so there is nothing to replay");
   const now = members.flatMap(domainsOf);
   const then = changed(now, members, flags);
   const rules = await rulesOf(client, members);
@@ -117,13 +116,13 @@ function summary({ waitsMs, tenantWaitsMs, unplaced, lastsMs, waysInUse }: Repla
 
 type Row = readonly [name: string, value: (summary: Summary) => string, isRecorded: boolean];
 const ROWS: readonly Row[] = [
-  ['waited, mean', (each) => formatSeconds(each.mean_wait_seconds), true],
-  ['waited, half of them at most', (each) => formatSeconds(each.median_wait_seconds), true],
-  ['waited, 95 of 100 at most', (each) => formatSeconds(each.p95_wait_seconds), true],
-  ['waited, the longest', (each) => formatSeconds(each.longest_wait_seconds), true],
-  ['from the first to the last end', (each) => formatSeconds(each.lasts_seconds), false],
+  ["mean wait", (each) => formatSeconds(each.mean_wait_seconds), true],
+  ["median wait", (each) => formatSeconds(each.median_wait_seconds), true],
+  ["p95 wait", (each) => formatSeconds(each.p95_wait_seconds), true],
+  ["maximum wait", (each) => formatSeconds(each.longest_wait_seconds), true],
+  ["makespan", (each) => formatSeconds(each.lasts_seconds), false],
   ['ways in use', (each) => `${Math.round(100 * each.ways_in_use)} %`, false],
-  ['found no place', (each) => String(each.never_placed), false],
+  ["unschedulable", (each) => String(each.never_placed), false],
 ];
 
 /** Of those with the most runs, where there are several: an order that costs all nothing may cost one of them much. */
@@ -135,7 +134,7 @@ function tenantRows({ tenants }: Summary): readonly Row[] {
       const own = of.tenants.find((each) => each.name === name);
       return own?.runs ? formatSeconds(own.mean_wait_seconds) : '';
     };
-    return [`${name} waited, mean`, waited, true];
+    return [`${name} mean wait`, waited, true];
   });
 }
 
@@ -154,8 +153,8 @@ function describe({ runs, recorded, replayed, otherwise }: Answer, flags: WhatIf
       : [{ title: 'SCENARIO', value: ([, value]: Row) => value(otherwise), align: 'right' } as const]),
   ];
   const hint = isSame
-    ? 'These are the nodes that there are: --add-node, --remove-node and --more-ways change them, and --policy who gets what.'
-    : 'Compare OTHERWISE with REPLAYED: each run takes as long as it took, whatever its ways and CPU.';
+    ? "This replay uses the current nodes. Try a scenario with --add-node, --remove-node, --more-ways or --policy."
+    : "Compare SCENARIO with REPLAYED: each run keeps its recorded duration, whatever its ways and CPU.";
   return [...formatTable([...ROWS, ...tenantRows(replayed)], columns), '', ...wrap(hint)];
 }
 

@@ -8,13 +8,13 @@ import { type Column, formatTable } from '../table.ts';
 
 export function registerWorkers(program: Command): void {
   const workers = withStaleOption(withApiOptions(program.command('workers')))
-    .description('the machines of the cluster: CPUs, memory, load, cache')
+    .description("list, add or remove nodes; shows CPUs, memory, load and cache")
     .action(listWorkers);
   withApiOptions(workers.command('add <host>'))
-    .description('invite a node that waits with a join token of the cluster (HOST, HOST:PORT, multiaddr)')
+    .description("invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)")
     .action((host: string, _own: unknown, command: Command) => addWorker(host, command.optsWithGlobals()));
   withApiOptions(workers.command('remove <id>'))
-    .description('take a node out of the cluster, by its name or peer id (or its beginning)')
+    .description("remove a node from the cluster (name, peer id or id prefix)")
     .action((id: string, _own: unknown, command: Command) => removeWorker(id, command.optsWithGlobals()));
 }
 
@@ -53,6 +53,6 @@ async function removeWorker(wanted: string, flags: ApiFlags): Promise<void> {
   // Nodes of older versions tell none.
   show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
     `${name} (${id}) is no longer a member`,
-    ...revoked.map((id) => `the join token ${id}, by which it could come back, is revoked`),
+    ...revoked.map((id) => `revoked join token ${id} so that the node cannot rejoin with it`),
   ]);
 }

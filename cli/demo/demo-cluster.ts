@@ -27,7 +27,7 @@ export async function waitFor<T>(what: string, attempt: () => Promise<T | null>)
     await delay(POLL_MS);
   }
   const why = lastError === null ? '' : ` (${messageOf(lastError)})`;
-  throw new Error(`waited ${PATIENCE_MS / 1000} s in vain for ${what}${why}`);
+  throw new Error(`timed out after ${PATIENCE_MS / 1000} s waiting for ${what}${why}`);
 }
 
 export class DemoCluster implements AsyncDisposable {
@@ -58,7 +58,7 @@ export class DemoCluster implements AsyncDisposable {
   async startJoining(node: DemoNode): Promise<void> {
     const through = this.up.find((candidate) => candidate !== node)?.ready.mesh[0];
     const [first] = this.nodes;
-    if (through === undefined || first === undefined) throw new Error('no node to join through is up');
+    if (through === undefined || first === undefined) throw new Error("no live node to join through");
     await node.start(['--join', through, '--token-file', this.tokenFile]);
   }
 
@@ -92,13 +92,13 @@ export class DemoCluster implements AsyncDisposable {
   async follower(): Promise<DemoNode> {
     const { master } = await this.agreedMaster();
     const follower = this.up.find((node) => node !== master);
-    if (follower === undefined) throw new Error('no node but the master is up');
+    if (follower === undefined) throw new Error("only the master is up");
     return follower;
   }
 
   /** Waits until `count` members are up and voters. */
   async awaitVoters(count: number): Promise<Cluster> {
-    return waitFor(`${count} voters that are up`, async () => {
+    return waitFor(`${count} live voters`, async () => {
       const cluster = await fetchCluster((await this.follower()).client());
       const alive = cluster.members.filter((member) => member.alive && member.llc.length > 0);
       return cluster.voters.length === count && alive.length === count ? cluster : null;

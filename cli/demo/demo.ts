@@ -45,7 +45,7 @@ export async function runDemo({ once, environment }: DemoOptions): Promise<ExitC
     return EXIT.FAILED;
   }
   if (!once) {
-    print(['', 'The nodes stay up; talk to any of them (Ctrl-C ends the demo):']);
+    print(['', "The nodes stay up; query any of them (Ctrl-C ends the demo):"]);
     print(cluster.nodes.map((node) => `  fsched status --api ${node.ready.rest}    (${node.name})`));
     await interrupted.promise;
   }
@@ -72,7 +72,7 @@ async function showEverything(cluster: DemoCluster, colour: boolean): Promise<vo
 }
 
 async function showElection(cluster: DemoCluster): Promise<void> {
-  say('Starting three nodes; beta and gamma join through alpha, proving that they know its token.');
+  say("Starting three nodes; beta and gamma join through alpha with its join token.");
   const startedMs = performance.now();
   await cluster.start();
   show(
@@ -80,7 +80,7 @@ async function showElection(cluster: DemoCluster): Promise<void> {
   );
   await cluster.awaitVoters(3);
   const { master, term } = await cluster.agreedMaster();
-  show([`${master.name} is master of term ${term}, and all three say so (${since(startedMs)}).`]);
+  show([`${master.name} is master of term ${term}, and all three agree (${since(startedMs)}).`]);
 }
 
 const since = (startedMs: number) => formatSeconds((performance.now() - startedMs) / 1000);
@@ -90,7 +90,7 @@ async function showUpload(cluster: DemoCluster, example: Example): Promise<strin
   say(`Uploading ${example.fileName} through ${follower.name}, which forwards it to the master.`);
   const form = await makeForm({ command: example.command }, example.fileName, new Blob([example.source]));
   const { task_id: taskId } = await follower.client().post('/controller/task/new', { body: form });
-  show([`task ${taskId}, on the disks of a majority`]);
+  show([`task ${taskId}, stored on a quorum`]);
   return taskId;
 }
 
@@ -113,7 +113,7 @@ async function showBenchmark(cluster: DemoCluster, example: Example, taskId: str
   }
   const task = await client.get('/tasks/{task_id}', { path: { task_id: taskId } });
   const profile = task.profiles.find((candidate) => candidate.input_size === example.inputSize);
-  if (profile === undefined) throw new Error('the benchmark left no profile');
+  if (profile === undefined) throw new Error("the benchmark produced no profile");
   show(describeProfile(profile));
 }
 
@@ -125,7 +125,7 @@ async function showRun(
   colour: boolean,
 ): Promise<void> {
   const follower = await cluster.follower();
-  say(`Running it four times at once through ${follower.name}; the ways of each node meanwhile:`);
+  say(`Running it four times at once through ${follower.name}; way allocation per node:`);
   const body = executeBody(example, taskId);
   const runs = Promise.all(
     Array.from({ length: 4 }, () =>
@@ -137,7 +137,7 @@ async function showRun(
     if (!('result' in answer)) throw new Error('nothing was run');
     const { result } = answer;
     if (result.state !== 'succeeded' || result.stdout !== expectedOutput(example.inputSize))
-      throw new Error(`a run went wrong: ${JSON.stringify(result)}`);
+      throw new Error(`a run failed: ${JSON.stringify(result)}`);
     const { secs, nanos } = result.execution_time;
     const node = cluster.up.find((candidate) => candidate.ready.peer === result.node)?.name ?? 'a node';
     show([
@@ -154,7 +154,7 @@ async function busiestMoment(node: DemoNode, runs: Promise<unknown>): Promise<re
     const seen = (await fetchCluster(node.client())).members;
     if (busiest.length === 0 || isBusier(seen, busiest)) busiest = seen;
   } while (!(await Promise.race([over, delay(20, false)])));
-  if (runsOf(busiest).length === 0) throw new Error('no node was ever seen lending ways to a run');
+  if (runsOf(busiest).length === 0) throw new Error("no way allocation was observed on any node");
   return busiest;
 }
 
@@ -177,7 +177,7 @@ async function showFailover(cluster: DemoCluster, example: Example): Promise<Dem
   if (survivor === undefined) throw new Error('no node survived');
   const [name = ''] = example.fileName.split('.');
   const body = { function_name: name, parameters: { input_size: 1 } };
-  const { run_id } = await waitFor('a write that is accepted', () =>
+  const { run_id } = await waitFor("a successful write", () =>
     survivor.client(5000).post('/submit', { body }),
   );
   const outage = since(killedMs);
@@ -196,13 +196,13 @@ async function showReturn(cluster: DemoCluster, dead: DemoNode): Promise<void> {
   const startedMs = performance.now();
   await cluster.startJoining(dead);
   await cluster.awaitVoters(3);
-  const { versions, fingerprint } = await waitFor('three nodes with equal tables', async () => {
+  const { versions, fingerprint } = await waitFor("three nodes with identical state", async () => {
     const tables = await Promise.all(cluster.nodes.map((node) => tablesOf(node)));
     return tables.every((table) => isDeepStrictEqual(table, tables[0])) ? (tables[0] ?? null) : null;
   });
   const changes = Object.entries(versions).map(([table, version]) => `${table} ${version}`);
   show([
-    `All three hold the same tables (${since(startedMs)}): fingerprint ${fingerprint.slice(0, 16)},`,
+    `All three have the same state (${since(startedMs)}): fingerprint ${fingerprint.slice(0, 16)},`,
     `changes so far: ${changes.join(', ')}.`,
   ]);
 }
@@ -210,7 +210,7 @@ async function showReturn(cluster: DemoCluster, dead: DemoNode): Promise<void> {
 /** What the node itself holds, asked over libp2p: REST would forward the question to the master. */
 async function tablesOf(node: DemoNode): Promise<Inspection['tables']> {
   const [target] = node.ready.mesh;
-  if (target === undefined) throw new Error(`${node.name} listens nowhere`);
+  if (target === undefined) throw new Error(`${node.name} has no listen address`);
   const key = await loadCredential(join(node.dataDir, 'peer-key'));
   if (key === null) throw new Error(`${node.name} has no key`);
   const answer = await inspectPeer(target, key);

@@ -51,19 +51,19 @@ export async function recentLog(pid: number | null): Promise<string> {
   // By its descriptor, for the file may have another name by now.
   const log = `/proc/${pid}/fd/2`;
   if ((await stat(log)).isFile()) return tail(log);
-  throw new Error(`the node writes its log to ${place}, which can't be read again: add what you have of it`);
+  throw new Error(`the node logs to ${place}, which cannot be read back: attach the log yourself`);
 }
 
 async function journal(which: readonly string[]): Promise<string> {
   const options = ['--no-pager', '--quiet', '--output', 'cat', '--lines', LOG_LINES];
-  const advice = 'add what you have of it';
+  const advice = "attach the log yourself";
   const { stdout } = await promisify(execFile)('journalctl', [...which, ...options], {
     maxBuffer: 64 * 1024 ** 2,
     timeout: JOURNAL_LIMIT_MS,
   }).catch((cause: Error) => {
-    throw new Error(`journalctl can't tell the log (${cause.message.split('\n')[0]}): ${advice}`);
+    throw new Error(`journalctl cannot read the log (${cause.message.split('\n')[0]}): ${advice}`);
   });
-  if (stdout.trim() === '') throw new Error(`the journal has nothing of ${which.at(-1)}: ${advice}`);
+  if (stdout.trim() === '') throw new Error(`the journal has no entries for ${which.at(-1)}: ${advice}`);
   return journalToNdjson(stdout);
 }
 

@@ -30,7 +30,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
   const own = pid === null ? null : await askOwnNode(config, systemClock);
   const client = clientOf(config, own?.view.node.rest ?? null);
   const whenUp = async (text: () => Promise<string>): Promise<string> => {
-    if (pid === null) throw new Error('the node does not run');
+    if (pid === null) throw new Error("the node is not running");
     return text();
   };
   return {
@@ -41,7 +41,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
     'data-directory.txt': () => listDirectory(config.dataDir),
     'inspection.json': () =>
       whenUp(async () => {
-        if (own === null) throw new Error('the node does not answer over the mesh');
+        if (own === null) throw new Error("the node does not respond over the mesh");
         return json(own.view);
       }),
     'health.json': () => whenUp(() => client.text('/healthz')),
@@ -95,7 +95,7 @@ async function listDirectory(directory: string): Promise<string> {
   const names = (await readdir(directory)).toSorted();
   const lines = names.map(async (name) => {
     const found = await stat(join(directory, name)).catch(() => null);
-    if (found === null) return `${name}: can't be looked at`;
+    if (found === null) return `${name}: not accessible`;
     const mode = (found.mode & 0o7777).toString(8);
     return `${mode.padStart(4)} ${found.uid}:${found.gid} ${String(found.size).padStart(12)} ${found.mtime.toISOString()} ${name}`;
   });

@@ -71,7 +71,7 @@ export function drawFrame(scene: Scene, size: Size): Frame {
 }
 
 const noRuns = ({ filter }: View): string =>
-  filter === '' ? 'no runs: "fsched run TASK SIZE" makes one' : 'no run has these words; Esc shows all';
+  filter === '' ? "no runs: \"fsched run TASK SIZE\" starts one" : "no run matches the filter; Esc clears it";
 
 /** Exactly so many lines, so that the last stays where it is. */
 const fill = (lines: readonly string[], room: number | null): readonly string[] =>
@@ -100,7 +100,7 @@ function headOf({ picture, notice }: Scene, { width }: Size): readonly string[] 
     `${cluster.running} running`,
     `${cluster.queued} queued`,
   ];
-  const [reason = 'all is well', ...more] = cluster.health.reasons;
+  const [reason = "healthy", ...more] = cluster.health.reasons;
   const health = more.length === 0 ? reason : `${reason} (and ${more.length} more: fsched status)`;
   return [facts.join('   '), notice ?? health, ''].map((line) => truncate(printable(line), width, 'end'));
 }
@@ -110,7 +110,7 @@ function footOf({ view }: Scene, { width }: Size): string {
     view.doomed !== null
       ? `cancel run ${view.doomed}? y or n`
       : view.isTyping
-        ? `/${view.filter}▏ Enter keeps it, Esc drops it`
+        ? `/${view.filter}▏ Enter applies, Esc clears`
         : view.filter === ''
           ? HINT
           : `/${view.filter}   ${HINT}`;
@@ -120,8 +120,8 @@ function footOf({ view }: Scene, { width }: Size): string {
 const helpText = (): readonly string[] => [
   ...formatPairs(KEYS),
   '',
-  'Each way of a cache has the letter of its run: capital where it is held, small',
-  'where it is only counted.  · free   R reserve   S shared pool   # others',
+  "Each cache way shows the letter of its run: upper case if enforced, lower",
+  "case if only accounted.  · free   R reserve   S shared pool   # others",
 ];
 
 const runText = ({ run, view }: Scene): readonly string[] =>
@@ -159,9 +159,9 @@ function nodesOf(
   const most = room === null ? lines.length : Math.max(1, room - 2);
   const rest = lines.length - most;
   return [
-    `${pad(titles)}CACHES: A WAY A LETTER, FREE`,
+    `${pad(titles)}CACHE WAYS BY RUN, FREE`,
     ...lines.slice(0, rest > 0 ? most - 1 : most),
-    ...(rest > 0 ? [`… ${rest + 1} lines more: "fsched capacity" has all`] : []),
+    ...(rest > 0 ? [`… ${rest + 1} more lines: see "fsched capacity"`] : []),
     '',
   ];
 }

@@ -64,7 +64,7 @@ export async function loadConfig(
   const [first, ...others] = faults;
   if (first === undefined) return config;
   if (others.length === 0) throw first;
-  const more = `${first.message} (and ${others.length} more: "fsched config check" tells all)`;
+  const more = `${first.message} (and ${others.length} more: "fsched config check" lists them)`;
   throw new ConfigError(first.code, first.keys, more, { cause: first });
 }
 
@@ -162,7 +162,7 @@ interface ConfigFile {
 
 async function readConfigFile(path: string): Promise<ConfigFile> {
   const text = await readSmallFile(path).catch((cause: Error) => {
-    const message = `the configuration file can't be read: ${cause.message}`;
+    const message = `cannot read the configuration file: ${cause.message}`;
     throw new ConfigError('FILE_UNREADABLE', [], message, { cause });
   });
   const json = parseJson(text);
@@ -172,7 +172,7 @@ async function readConfigFile(path: string): Promise<ConfigFile> {
     throw new ConfigError(
       'FILE_NOT_JSON',
       [],
-      `${path}: write a JSON object such as {"rest": "127.0.0.1:8200"}`,
+      `${path}: expected a JSON object such as {"rest": "127.0.0.1:8200"}`,
     );
   }
   return { path, entries: { ...entries }, text: json.value.text };
@@ -183,7 +183,7 @@ function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {
   return Object.keys(entries)
     .filter((key) => !keys.includes(key))
     .map((unknown) => {
-      const message = `${path}: there is no option "${unknown}"; did you mean "${nearest(unknown, keys)}"?`;
+      const message = `${path}: unknown option "${unknown}"; did you mean "${nearest(unknown, keys)}"?`;
       return new ConfigError('UNKNOWN_KEY', [unknown], message);
     });
 }
@@ -193,12 +193,12 @@ function conflicts({ tlsCert, tlsKey, electionTimeoutMs, heartbeatMs }: NodeConf
   const found: ConfigError[] = [];
   if ((tlsCert === null) !== (tlsKey === null)) {
     const [given, missing] = tlsKey === null ? ['--tls-cert', '--tls-key'] : ['--tls-key', '--tls-cert'];
-    const message = `${given} needs ${missing} beside it: a certificate and its key`;
+    const message = `${given} requires ${missing}: TLS needs both a certificate and its key`;
     found.push(new ConfigError('CONFLICT', ['tlsCert', 'tlsKey'], message));
   }
   if (electionTimeoutMs < 3 * heartbeatMs) {
-    const advice = `write at least three heartbeats (${3 * heartbeatMs} ms)`;
-    const message = `an election timeout of ${electionTimeoutMs} ms takes every lost heartbeat for a dead master: ${advice}`;
+    const advice = `use at least three heartbeat intervals (${3 * heartbeatMs} ms)`;
+    const message = `an election timeout of ${electionTimeoutMs} ms lets one lost heartbeat trigger an election: ${advice}`;
     found.push(new ConfigError('CONFLICT', ['electionTimeoutMs', 'heartbeatMs'], message));
   }
   return found;

@@ -98,7 +98,7 @@ const parseVoters = (value: unknown): Outcome<number, string> => {
   const parsed = parseCount(1, MAX_VOTERS)(value);
   return parsed.ok && parsed.value % 2 === 1
     ? parsed
-    : fail('write 1, 3, 5 or 7: an even number of voters is no safer');
+    : fail("expected 1, 3, 5 or 7: an even number of voters adds no fault tolerance");
 };
 
 /** A list in a file, one or several values (between commas or spaces) in text. */
@@ -114,7 +114,7 @@ const parseAddresses =
   (parse: (text: string) => Promise<Outcome<string, string>>) =>
   async (value: unknown): Promise<Outcome<readonly string[], string>> => {
     const items = itemsOf(value);
-    if (items.length > MAX_TOLD_ADDRESSES) return fail(`write at most ${MAX_TOLD_ADDRESSES} addresses`);
+    if (items.length > MAX_TOLD_ADDRESSES) return fail(`expected at most ${MAX_TOLD_ADDRESSES} addresses`);
     const addresses: string[] = [];
     for (const item of items) {
       const parsed = await parse(item);
@@ -138,16 +138,16 @@ function parseNetworks(value: unknown): Outcome<readonly string[], string> {
   const wrong = items.find((item) => parseNetwork(item) === null);
   return wrong === undefined
     ? succeed(items)
-    : fail(`write a network such as 169.254.0.0/16 or an address, not ${JSON.stringify(wrong)}`);
+    : fail(`expected a network such as 169.254.0.0/16 or an address, not ${JSON.stringify(wrong)}`);
 }
 
 function parseLabels(value: unknown): Outcome<readonly string[], string> {
   const items = itemsOf(value);
-  if (items.length > MAX_LABELS) return fail(`write at most ${MAX_LABELS} labels`);
+  if (items.length > MAX_LABELS) return fail(`expected at most ${MAX_LABELS} labels`);
   const wrong = items.find((item) => !isValid(NodeLabel, item));
   return wrong === undefined
     ? succeed(items)
-    : fail(`write a label such as gpu or gpu=a100, not ${JSON.stringify(wrong)}`);
+    : fail(`expected a label such as gpu or gpu=a100, not ${JSON.stringify(wrong)}`);
 }
 
 function parseHostNames(value: unknown): Outcome<readonly string[], string> {
@@ -155,7 +155,7 @@ function parseHostNames(value: unknown): Outcome<readonly string[], string> {
   const wrong = items.find((item) => !isHost(item));
   return wrong === undefined
     ? succeed(items)
-    : fail(`write a name without a port such as fsched.example.org, not ${JSON.stringify(wrong)}`);
+    : fail(`expected a host name without a port, such as fsched.example.org, not ${JSON.stringify(wrong)}`);
 }
 
 function parseDomain(value: unknown): Outcome<string, string> {
@@ -173,14 +173,14 @@ function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometry'], st
 /** `50` or `50%`. */
 const parsePercent = (value: unknown): Outcome<number, string> => {
   const parsed = parseCount(1, 100)(textOf(value).replace(/\s*%$/, ''));
-  return parsed.ok ? parsed : fail('write a percentage from 1% to 100%');
+  return parsed.ok ? parsed : fail("expected a percentage from 1% to 100%");
 };
 
 const parseUrl = (value: unknown): Outcome<string, string> => {
   const text = textOf(value);
   return URL.canParse(text) && ['http:', 'https:'].includes(new URL(text).protocol)
     ? succeed(text)
-    : fail(`write a URL such as http://127.0.0.1:4318, not ${JSON.stringify(text)}`);
+    : fail(`expected a URL such as http://127.0.0.1:4318, not ${JSON.stringify(text)}`);
 };
 
 const TIB = 1024 ** 4;
@@ -193,27 +193,27 @@ const parseFile = parseText('the path of a file');
 const parseDirectory = parseText('the path of a directory');
 
 export const NODE_OPTIONS: readonly NodeOption[] = [
-  option('name', 'NAME', 'name of this node, for people', parseText('a name', 64), {
-    default: "the host's name",
+  option('name', 'NAME', "display name of this node", parseText('a name', 64), {
+    default: "the host name",
   }),
-  option('dataDir', 'DIR', 'directory of everything that this node keeps', parseDirectory, {
+  option('dataDir', 'DIR', "directory for this node's persistent data", parseDirectory, {
     default: '$XDG_STATE_HOME/fsched',
   }),
   option(
     'listen',
     'ADDRESS',
-    'where the mesh listens: multiaddr or HOST:PORT; port 0 means any free port; may be repeated',
+    "mesh listen address (multiaddr or HOST:PORT); port 0 picks a free port; repeatable",
     parseAddresses(parseListen),
     { repeats: true, default: FIXED_DEFAULTS.listen[0] },
   ),
   option(
     'announce',
     'ADDRESS',
-    'by what others reach this node, behind a NAT say: HOST:PORT or multiaddr; may be repeated',
+    "address advertised to other nodes, for example behind NAT (HOST:PORT or multiaddr); repeatable",
     parseAddresses(parseAnnounced),
-    { repeats: true, default: 'where it listens' },
+    { repeats: true, default: "the listen addresses" },
   ),
-  option('rest', 'HOST:PORT', 'where REST listens; port 0 means any free port', (value) =>
+  option('rest', 'HOST:PORT', "REST listen address; port 0 picks a free port", (value) =>
     parseHostPort(textOf(value)),
   ),
   option('functionUrls', 'HOST:PORT', 'serve function URLs at this address', (value) =>
@@ -223,52 +223,52 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'join',
     'TARGET',
-    'member to join through: HOST:PORT or multiaddr; dns:NAME: all that a name stands for; mdns: who is heard on the LAN; may be repeated',
+    "member to join through: HOST:PORT, a multiaddr, dns:NAME (every address of NAME) or mdns (LAN discovery); repeatable",
     parseJoin,
     { repeats: true },
   ),
-  option('mdns', 'on|off', 'let nodes on this LAN find this one (they join by a token still)', parseSwitch, {
+  option('mdns', 'on|off', "advertise this node on the LAN with mDNS; joining still needs a token", parseSwitch, {
     default: 'off',
     bare: 'on',
   }),
   option(
     'allowDial',
     'NETWORK',
-    'network (CIDR) to dial in although no member, or webhook, should be there; may be repeated',
+    "allow connections to members and webhooks in this normally blocked network (CIDR); repeatable",
     parseNetworks,
     { repeats: true },
   ),
-  option('label', 'LABEL', 'what this node is good for, such as gpu=a100; may be repeated', parseLabels, {
+  option('label', 'LABEL', "node label for constraints and affinity, such as gpu=a100; repeatable", parseLabels, {
     repeats: true,
   }),
-  option('tokenFile', 'FILE', 'file that holds the join token; a member needs none any more', parseFile, {
+  option('tokenFile', 'FILE', "file with the join token; not needed after the node has joined", parseFile, {
     default: 'DATA-DIR/join-token',
   }),
   option(
     'foundingTokenTtl',
     'TIME',
-    "how long a new cluster's first join token lets nodes in, or none: until it is revoked",
+    "lifetime of a new cluster's first join token, or none for no expiry",
     parseOrNone(parseDuration(1000, 10 * 365 * 86_400_000)),
     { default: '24h' },
   ),
   option(
     'apiTokenFile',
     'FILE',
-    "file with this node's own API token, which may do what the node may",
+    "file with this node's API token, which has the node's permissions",
     parseFile,
     { default: 'DATA-DIR/api-token' },
   ),
   option(
     'tlsCert',
     'FILE',
-    'certificate (PEM, with its chain) for REST by https; read again at SIGHUP',
+    "HTTPS certificate chain (PEM) for REST; reloaded on SIGHUP",
     parseFile,
   ),
   option('tlsKey', 'FILE', 'private key (PEM) of --tls-cert', parseFile),
   option(
     'allowedHost',
     'NAME',
-    'name that REST is reached by, through a reverse proxy say; may be repeated',
+    "additional host name of the REST API, such as that of a reverse proxy; repeatable",
     parseHostNames,
     { repeats: true },
   ),
@@ -282,54 +282,54 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'rateLimit',
     'N',
-    'requests a second of each token and each address, or none',
+    "requests per second for each token and each address, or none",
     parseOrNone(parseCount(1, 1_000_000)),
   ),
   option(
     'llc',
     'MODE',
-    'how cache partitions are held: auto, resctrl, emulated or unenforced',
+    "how cache partitions are enforced: auto, resctrl, emulated or unenforced",
     parseChoice(['auto', 'resctrl', 'emulated', 'unenforced']),
   ),
   option(
     'llcGeometry',
     'WAYSxWAYSIZE',
-    'cache of each domain (such as 12x1MiB) instead of what the machine says',
+    "override the detected cache geometry of each LLC domain, such as 12x1MiB",
     parseLlcGeometry,
   ),
   option(
     'poolBandwidth',
     'PERCENT',
-    'memory bandwidth of the shared pool, where the machine can allocate it, or none',
+    "memory bandwidth limit of the shared pool, if the hardware supports it, or none",
     parseOrNone(parsePercent),
     { default: 'none' },
   ),
   option(
     'runBandwidth',
     'on|off',
-    'whether a run is limited to the memory bandwidth that it may need by its benchmark',
+    "limit each run's memory bandwidth based on its benchmark",
     parseSwitch,
     { default: 'off', bare: 'on' },
   ),
   option(
     'backgroundProfiling',
     'off|idle',
-    'idle: a master with nothing else to do measures input sizes that runs came with, far from all benchmarks',
+    "idle: use idle time to benchmark requested input sizes that are far from existing profiles",
     parseChoice(['off', 'idle']),
   ),
-  option('voters', 'N', 'how many members vote at most: 1, 3, 5 or 7', parseVoters),
+  option('voters', 'N', "maximum number of voters: 1, 3, 5 or 7", parseVoters),
   option(
     'replaceVoterAfter',
     'TIME',
-    'how long a voter may be silent before another member votes in its place, or none: for ever',
+    "time before an unresponsive voter is replaced by another member, or none for never",
     parseOrNone(parseDuration(1000, 30 * 86_400_000)),
     { default: formatDuration(FIXED_DEFAULTS.replaceVoterAfter) },
   ),
-  option('maxUploadBytes', 'SIZE', 'largest task file', parseSize(1, TIB)),
+  option('maxUploadBytes', 'SIZE', "maximum size of a task file", parseSize(1, TIB)),
   option(
     'maxFileBytes',
     'SIZE',
-    'largest input file, output file or dependency environment',
+    "maximum size of an input file, output file or dependency environment",
     parseSize(1, TIB),
   ),
   option(
@@ -351,7 +351,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     'time limit of each step of a dependency build',
     parseDuration(1, MAX_TIME_LIMIT_MS),
   ),
-  option('queueLimit', 'N', 'longest queue of runs', parseCount(1, 1_000_000)),
+  option('queueLimit', 'N', "maximum number of queued runs", parseCount(1, 1_000_000)),
   option(
     'keepRuns',
     'N',
@@ -362,14 +362,14 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'keepRunsFor',
     'TIME',
-    'and for how long, such as 30d, or none: as long as there is room',
+    "retention time of finished runs, such as 30d, or none for no age limit",
     parseOrNone(parseDuration(60_000, 10 * 365 * 86_400_000)),
     { default: 'none' },
   ),
   option(
     'keepRunsBytes',
     'SIZE',
-    'records, logs and return values to keep per tenant, or none',
+    "size limit per tenant for retained records, logs and return values, or none",
     parseOrNone(parseSize(1024 ** 2, 1024 * TIB)),
     { default: '10GiB' },
   ),
@@ -382,38 +382,38 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'timeLimitMs',
     'TIME',
-    'time limit of a run that asks for none',
+    "default time limit of a run",
     parseDuration(1, MAX_TIME_LIMIT_MS),
   ),
   option(
     'drainTimeout',
     'TIME',
-    'how long a node that is stopped waits for its runs; others carry out those that last longer',
+    "how long a stopping node waits for its runs; unfinished runs restart on other nodes",
     parseDuration(0, MAX_TIME_LIMIT_MS),
     { default: formatDuration(FIXED_DEFAULTS.drainTimeout) },
   ),
-  option('outputLimitBytes', 'SIZE', 'kept of each output stream of a run', parseSize(0, MAX_OUTPUT_BYTES)),
+  option('outputLimitBytes', 'SIZE', "bytes retained from each output stream of a run", parseSize(0, MAX_OUTPUT_BYTES)),
   option(
     'runAs',
     'USER',
-    'one user for all programs; root only if it is said here',
+    "run all programs as this user; root is used only if named here",
     parseText('a user', 64),
-    { default: "users of their own where the node runs as root, else the node's own user" },
+    { default: "a separate user per run if the node is root, else the node's user" },
   ),
   option(
     'runUids',
     'FIRST-LAST',
-    'ids that runs get as users of their own, where the node runs as root',
+    "user id range for per-run users, if the node runs as root",
     parseUidRange,
     { default: formatUidRange(DEFAULT_RUN_UIDS) },
   ),
   option(
     'sandbox',
     'MODE',
-    'sandbox of programs (bubblewrap): auto (where it works), on or off',
+    "run programs in a sandbox: auto (if available), on or off",
     parseChoice(['auto', 'on', 'off']),
   ),
-  option('sandboxNetwork', 'on|off', 'whether programs in the sandbox reach the network', parseSwitch, {
+  option('sandboxNetwork', 'on|off', "give sandboxed programs network access", parseSwitch, {
     default: 'off',
     bare: 'on',
   }),
@@ -427,68 +427,68 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'memoryLimit',
     'SIZE',
-    "memory of a run: a size, a share of the machine's such as 50%, or none",
+    "memory limit per run: a size, a share of the machine such as 50%, or none",
     parseOrNone(parseMemory(MIN_MEMORY_BYTES, TIB)),
     { default: '80%' },
   ),
   option(
     'cpuLimit',
     'N',
-    "CPUs' worth of time of a run, such as 1.5, or none; needs control groups",
+    "CPU limit per run, such as 1.5, or none; needs cgroups",
     parseOrNone(parseAmount(0.01, 65_536)),
     { default: 'none' },
   ),
   option(
     'processLimit',
     'N',
-    'processes and threads of a run, or none',
+    "maximum processes and threads per run, or none",
     parseOrNone(parseCount(1, 4_194_304)),
   ),
   option(
     'openFileLimit',
     'N',
-    'files that each process of a run may have open, or none',
+    "maximum open files per process of a run, or none",
     parseOrNone(parseCount(16, 1_048_576)),
   ),
   option(
     'diskLimit',
     'SIZE',
-    'what a run may keep on disk, or none',
+    "disk space limit per run, or none",
     parseOrNone(parseSize(MIN_DISK_BYTES, TIB)),
   ),
   option(
     'fileLimit',
     'N',
-    'files and directories that a run may keep, or none',
+    "maximum files and directories per run, or none",
     parseOrNone(parseCount(16, 1_000_000_000)),
   ),
   option(
     'diskReserve',
     'SIZE',
-    'kept free for the log of the node: a size, or a share of the disk such as 5%',
+    "disk space reserved for the Raft log: a size, or a share of the disk such as 5%",
     parseReserve(MIN_RESERVE_BYTES, TIB, FIXED_DEFAULTS.diskReserve.bytes),
     { default: '5%, at least 64MiB' },
   ),
-  option('workDir', 'DIR', 'where programs work as another user without a sandbox', parseDirectory, {
+  option('workDir', 'DIR', "parent of the working directories of programs that run as another user without a sandbox", parseDirectory, {
     default: 'a directory in /var/lib/fsched',
   }),
-  option('heartbeatMs', 'TIME', 'between two heartbeats of the master', parseDuration(10, 60_000)),
+  option('heartbeatMs', 'TIME', "interval between the master's heartbeats", parseDuration(10, 60_000)),
   option(
     'electionTimeoutMs',
     'TIME',
-    'shortest election timeout; the longest is twice that',
+    "minimum election timeout; the maximum is twice that",
     parseDuration(50, 600_000),
   ),
   option(
     'compactAfter',
     'N',
-    'entries after which the state takes the place of the beginning of the log',
+    "log entries between snapshots",
     parseCount(10, 1_000_000),
   ),
   option(
     'otlpEndpoint',
     'URL',
-    'collector of traces (OTLP over HTTP), such as http://127.0.0.1:4318, or none',
+    "trace collector (OTLP over HTTP), such as http://127.0.0.1:4318, or none",
     parseOrNone(parseUrl),
     { default: 'OTEL_EXPORTER_OTLP_ENDPOINT' },
   ),
@@ -501,7 +501,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'logFormat',
     'FORMAT',
-    'pretty (for people), json, or auto: pretty at a terminal',
+    "log format: pretty, json, or auto (pretty on a terminal)",
     parseChoice(['auto', 'pretty', 'json']),
   ),
 ];

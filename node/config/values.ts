@@ -22,14 +22,14 @@ export const parseText =
   (value) =>
     typeof value === 'string' && value !== '' && value.length <= maxLength && !hasControlCharacters(value)
       ? succeed(value)
-      : fail(`write ${what}, at most ${maxLength} characters and no control characters, not ${shown(value)}`);
+      : fail(`expected ${what}, at most ${maxLength} characters and no control characters, not ${shown(value)}`);
 
 export const parseChoice =
   <const T extends string>(choices: readonly T[]): ParseAnywhere<T> =>
   (value) => {
     const choice = choices.find((candidate) => candidate === value);
     return choice === undefined
-      ? fail(`write one of ${choices.join(', ')}, not ${shown(value)}`)
+      ? fail(`expected one of ${choices.join(', ')}, not ${shown(value)}`)
       : succeed(choice);
   };
 
@@ -64,7 +64,7 @@ function parseQuantity(
   return (value) => {
     const quantity = round(sumTerms(textOf(value), units));
     if (quantity >= min && quantity <= max) return succeed(quantity);
-    return fail(`write ${example}, from ${min} to ${max}, not ${shown(value)}`);
+    return fail(`expected ${example}, from ${min} to ${max}, not ${shown(value)}`);
   };
 }
 
@@ -100,7 +100,7 @@ export const parseOrNone =
   (value, host) => {
     if (value === 'none') return succeed(null);
     const parsed = parse(value, host);
-    return parsed.ok ? parsed : fail(`${parsed.error}; or write none`);
+    return parsed.ok ? parsed : fail(`${parsed.error}; none is also accepted`);
   };
 
 /** Bytes as `parseSize` reads them, or a share of the machine's memory such as 80%. */
@@ -112,7 +112,7 @@ export const parseMemory =
     const size = Math.floor((Number(share) / 100) * memoryBytes);
     return Number(share) <= 100 && size >= min
       ? succeed(size)
-      : fail(`write a share of at most 100% that leaves ${min} bytes, not ${shown(value)}`);
+      : fail(`expected a share of at most 100% that is at least ${min} bytes, not ${shown(value)}`);
   };
 
 /** Of a disk: bytes, or a share of the file system such as 5%, which is then `atLeast` so much. */
@@ -131,7 +131,7 @@ export const parseReserve =
 export const parseSwitch: ParseAnywhere<boolean> = (value) => {
   if (value === true || value === 'on') return succeed(true);
   if (value === false || value === 'off') return succeed(false);
-  return fail(`write on or off, not ${shown(value)}`);
+  return fail(`expected on or off, not ${shown(value)}`);
 };
 
 /** A number such as 2 or 1.5. */
@@ -140,7 +140,7 @@ export const parseAmount = (min: number, max: number): ParseAnywhere<number> =>
 
 /** Milliseconds: `500`, `500ms`, `60s`, `1h30m`, `1w`. */
 export const parseDuration = (min: number, max: number): ParseAnywhere<number> =>
-  parseQuantity(TIME_UNITS, min, max, 'a time in milliseconds such as 60000, 500ms, 60s or 5m');
+  parseQuantity(TIME_UNITS, min, max, "a duration such as 500ms, 60s, 5m or 60000 (milliseconds)");
 
 /** As `parseSize` reads it, in the largest unit that needs no fraction. */
 export function formatSize(bytes: number): string {
@@ -167,7 +167,7 @@ export const parseUidRange: ParseAnywhere<UidRange> = (value) => {
   const isRange = first >= UIDS.first && first <= last && last <= UIDS.last && last - first < MAX_UIDS;
   if (isRange && NOBODY.every((id) => id < first || id > last)) return succeed({ first, last });
   return fail(
-    `write the first and the last of at most ${MAX_UIDS} user ids, such as 60800-61183, from ${UIDS.first} to ${UIDS.last} without ${NOBODY.join(' and ')}, not ${shown(value)}`,
+    `expected a range of at most ${MAX_UIDS} user ids, such as 60800-61183, from ${UIDS.first} to ${UIDS.last} excluding ${NOBODY.join(' and ')}, not ${shown(value)}`,
   );
 };
 

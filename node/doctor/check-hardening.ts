@@ -37,8 +37,8 @@ export async function checkHardening(config: NodeConfig, clock: Clock): Promise<
 function checkExpiry({ foundingTokenTtl }: NodeConfig): Finding {
   const what = 'token expiry';
   return foundingTokenTtl === null
-    ? finding(what, 'missing', 'the first join token lets nodes in until it is revoked: leave out "none"')
-    : finding(what, 'ok', `a first join token ends after ${formatDuration(foundingTokenTtl)}`);
+    ? finding(what, 'missing', "the first join token never expires: set --founding-token-ttl to a duration")
+    : finding(what, 'ok', `the first join token expires after ${formatDuration(foundingTokenTtl)}`);
 }
 
 /** A file that the operator named must be there; the node makes its own. */
@@ -53,15 +53,15 @@ async function checkToken(
   const found = await stat(file).catch(() => null);
   if (found === null) {
     return named === null
-      ? finding(what, 'ok', `${file}, to be made or copied there`)
-      : finding(what, 'failed', `there is no ${file}: make it, or name another with ${flag}`);
+      ? finding(what, 'ok', `${file} (not created yet)`)
+      : finding(what, 'failed', `${file} does not exist: create it, or choose another file with ${flag}`);
   }
   try {
     const fault = tokenFault(kind, (await readSmallFile(file)).trim());
-    if (fault !== null) return finding(what, 'failed', `${file} holds ${fault}`);
+    if (fault !== null) return finding(what, 'failed', `${file} contains ${fault}`);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return finding(what, 'failed', `${file} can't be read: ${why}`);
+    return finding(what, 'failed', `${file} cannot be read: ${why}`);
   }
   return found.isFile() ? judgeMode(what, file, found.mode) : finding(what, 'ok', file);
 }
@@ -74,10 +74,10 @@ async function checkMode(what: string, file: string): Promise<Finding | null> {
 const judgeMode = (what: string, file: string, mode: number): Finding =>
   (mode & OTHERS) === 0
     ? finding(what, 'ok', file)
-    : finding(what, 'missing', `${file} is open to other users of this machine: chmod 600 ${file}`);
+    : finding(what, 'missing', `${file} is accessible to other users of this machine: chmod 600 ${file}`);
 
 async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): Promise<Finding> {
-  const what = 'REST by https';
+  const what = "REST over HTTPS";
   if (tlsCert !== null && tlsKey !== null) {
     try {
       const trouble = certificateTrouble(
@@ -92,7 +92,7 @@ async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): P
   }
   if (isLoopback(rest.host)) return finding(what, 'ok', 'not needed: REST listens on loopback only');
   const message =
-    'tokens and output cross the network readable: give --tls-cert and --tls-key, or listen on loopback behind a proxy that does';
+    "tokens and output cross the network unencrypted: set --tls-cert and --tls-key, or listen on loopback behind a TLS proxy";
   return finding(what, 'missing', message);
 }
 
@@ -102,8 +102,8 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
     processLimit === null ? 'processes' : '',
     openFileLimit === null ? 'open files' : '',
   ].filter((each) => each !== '');
-  if (without.length === 0) return finding('limits', 'ok', 'runs are limited in memory, processes and files');
-  const message = `one run may take all ${without.join(' and ')} of this machine from the node: leave out "none"`;
+  if (without.length === 0) return finding('limits', 'ok', "runs have memory, process and file limits");
+  const message = `one run can exhaust this machine's ${without.join(' and ')}: set a limit instead of "none"`;
   return finding('limits', 'missing', message);
 }
 
@@ -113,22 +113,22 @@ function checkNetwork({ sandboxNetwork, allowNetwork, allowDial, builds }: NodeC
     return finding(
       what,
       'missing',
-      'programs reach the network of this machine: leave out --sandbox-network',
+      "programs can access this machine's network: remove --sandbox-network",
     );
   if (allowNetwork)
     return finding(
       what,
       'missing',
-      'any function can request access to the network of this machine: leave out --allow-network',
+      "any function can request access to the network of this machine: remove --allow-network",
     );
   if (allowDial.length > 0) {
-    const message = `callers and members may send this node to ${allowDial.join(', ')}: leave out --allow-dial unless members or webhooks are there`;
+    const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members or webhooks are there`;
     return finding(what, 'missing', message);
   }
   const exception = builds ? '; dependency builds have network access unless --builds is off' : '';
   return finding(
     what,
     'ok',
-    `programs in the sandbox have none, and nobody sends the node elsewhere${exception}`,
+    `sandboxed programs have no network access, and --allow-dial is not set${exception}`,
   );
 }

@@ -40,7 +40,7 @@ async function checkUser(runAs: IsolationOptions['runAs'], sandboxed: boolean): 
   try {
     const identity = await resolveIdentity(runAs);
     if (identity.kind === 'own') {
-      return finding('user', 'ok', `each run has a user of its own, from ${formatUidRange(identity.range)}`);
+      return finding('user', 'ok', `each run has its own user, from ${formatUidRange(identity.range)}`);
     }
     const { user } = identity;
     const shared = warningOf(identity, sandboxed);
@@ -78,17 +78,17 @@ async function checkSandbox(
     const { seccomp, sandbox } = isolator.describe(null);
     await isolator[Symbol.asyncDispose]();
     return seccomp
-      ? finding('sandbox', 'ok', sandbox === 'launcher' || !found.ok ? 'by the launcher' : found.value)
+      ? finding('sandbox', 'ok', sandbox === 'launcher' || !found.ok ? "provided by the launcher" : found.value)
       : finding('sandbox', 'missing', UNFILTERED);
   } catch (error) {
     if (!(error instanceof IsolationError)) throw error;
     const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';
     const allow =
       explainUserNamespaces(own.native?.path ?? null) ??
-      'in a container allow SYS_ADMIN and NET_ADMIN, elsewhere user namespaces';
+      "enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN";
     const why = found.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
     const state = config.sandbox === 'on' ? 'failed' : 'missing';
-    const reach = 'they see the files and the network of this machine, as far as their user may';
+    const reach = "they can access this machine's files and network with their user's permissions";
     return finding('sandbox', state, `programs run without a sandbox: ${why} (${reach})`);
   } finally {
     await rm(scratch, { recursive: true, force: true });

@@ -28,29 +28,29 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
   const place = found === null ? await findExisting(directory) : directory;
   const usable = await succeeds(access(place, constants.W_OK | constants.X_OK));
   if (!usable || found?.isDirectory() === false)
-    return finding(what, 'failed', `no permission to write ${place}: name another with --data-dir`);
-  if (found === null) return finding(what, 'ok', `${directory}, to be made`);
+    return finding(what, 'failed', `no permission to write ${place}: choose another directory with --data-dir`);
+  if (found === null) return finding(what, 'ok', `${directory} (not created yet)`);
   const node = await nodeIn(directory);
   if (node !== null) {
     // Whoever has the ports, too, is the node that is asked about.
     if (await isServing(node, config))
-      return finding(what, 'ok', `${directory}; its node runs, as process ${node}`);
-    const message = `${directory} is in use by a node that runs, as process ${node}: name another with --data-dir`;
+      return finding(what, 'ok', `${directory}; its node is running (process ${node})`);
+    const message = `${directory} is in use by a running node (process ${node}): choose another directory with --data-dir`;
     return finding(what, 'failed', message);
   }
   if ((found.mode & OTHERS) === 0) return finding(what, 'ok', directory);
-  const message = `${directory} is open to other users, and to programs without a sandbox: chmod 700 ${directory}`;
+  const message = `${directory} is accessible to other users, and to programs without a sandbox: chmod 700 ${directory}`;
   return finding(what, 'missing', message);
 }
 
 /** Whether a node would take runs and uploads. */
 export async function checkRoom({ dataDir, diskReserve }: NodeConfig): Promise<Finding> {
   const space = await readSpace(await findExisting(join(dataDir, 'log')));
-  if (space === null) return finding('disk', 'missing', `it tells nothing of what is free in ${dataDir}`);
+  if (space === null) return finding('disk', 'missing', `cannot determine the free space in ${dataDir}`);
   const { reserveBytes, isLow } = judgeRoom(space, diskReserve);
-  const told = `${mebibytes(space.freeBytes)} free, of which the node keeps ${mebibytes(reserveBytes)} for its log`;
+  const told = `${mebibytes(space.freeBytes)} free, of which the node reserves ${mebibytes(reserveBytes)} for its log`;
   return isLow
-    ? finding('disk', 'missing', `no run is started, no upload taken: ${told}`)
+    ? finding('disk', 'missing', `too little space to accept runs and uploads: ${told}`)
     : finding('disk', 'ok', told);
 }
 
@@ -59,7 +59,7 @@ export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding>
   const what = 'programs';
   const place = await realpath(await findExisting(join(dataDir, 'work')));
   if (!(await liesNoExec(place))) return finding(what, 'ok', `can be started in ${dataDir}`);
-  const message = `${place} is mounted noexec, so only what an interpreter reads can be run, and the launcher does not start: mount it with exec, or name another place with --data-dir`;
+  const message = `${place} is mounted noexec, so only interpreted programs can run and the launcher cannot start: mount it with exec, or choose another directory with --data-dir`;
   return finding(what, 'missing', message);
 }
 
@@ -70,7 +70,7 @@ export async function checkReach({ listen, announce, join: targets }: NodeConfig
   if (cutOff !== null) return finding('reach', 'missing', cutOff);
   const outward = told.filter((address) => !isLoopback(hostOf(address)));
   if (outward.length > 0) return finding('reach', 'ok', `other machines can reach ${outward.join(', ')}`);
-  const message = `only this machine reaches ${told.join(', ')}: for a cluster of several say --listen 0.0.0.0:${DEFAULT_MESH_PORT}`;
+  const message = `only this machine can reach ${told.join(', ')}: for a multi-node cluster use --listen 0.0.0.0:${DEFAULT_MESH_PORT}`;
   return finding('reach', 'missing', message);
 }
 
@@ -104,13 +104,13 @@ export async function checkLatency({ dataDir }: NodeConfig): Promise<Finding> {
       await rm(file, { force: true });
     }
   } catch (error) {
-    return finding(what, 'missing', `nothing can be written to ${place}: ${String(error)}`);
+    return finding(what, 'missing', `cannot write to ${place}: ${String(error)}`);
   }
   const usualMs = times.toSorted((left, right) => left - right)[Math.floor(PROBES / 2)] ?? 0;
-  const told = `a small write is on disk after ${usualMs.toFixed(1)} ms`;
+  const told = `a small synced write takes ${usualMs.toFixed(1)} ms`;
   return usualMs < SLOW_MS
     ? finding(what, 'ok', told)
-    : finding(what, 'missing', `${told}, and each change waits for it: name a faster disk with --data-dir`);
+    : finding(what, 'missing', `${told}, which delays every commit: choose a faster disk with --data-dir`);
 }
 
 async function findExisting(path: string): Promise<string> {
@@ -137,14 +137,14 @@ async function checkPort(what: string, flag: string, place: HostPort, own: numbe
   const shown = formatHostPort(place);
   if (code === null) return finding(what, 'ok', `${shown} is free`);
   if (code !== 'EADDRINUSE')
-    return finding(what, 'failed', `${shown} can't be listened on (${code}): name another with ${flag}`);
+    return finding(what, 'failed', `cannot listen on ${shown} (${code}): choose another address with ${flag}`);
   const holder = await holderOf(place.port);
-  if (holder !== null && holder.pid === own) return finding(what, 'ok', `${shown} is its node's`);
+  if (holder !== null && holder.pid === own) return finding(what, 'ok', `${shown} is used by this node`);
   if (holder?.isNode) {
-    const message = `${shown} is in use by another fsched node (process ${holder.pid}): examine that node with its --config or --data-dir, or name another port with ${flag}`;
+    const message = `${shown} is in use by another fsched node (process ${holder.pid}): examine that node with its --config or --data-dir, or choose another port with ${flag}`;
     return finding(what, 'failed', message);
   }
   const by = holder === null ? '' : ` by ${holder.program}: kill ${holder.pid}`;
-  const advice = holder === null ? ': stop what uses it' : '';
-  return finding(what, 'failed', `${shown} is in use${by}${advice}, or name another with ${flag}`);
+  const advice = holder === null ? ": stop the process that uses it" : '';
+  return finding(what, 'failed', `${shown} is in use${by}${advice}, or choose another port with ${flag}`);
 }

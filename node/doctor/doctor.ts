@@ -56,7 +56,7 @@ function checkLauncher(opened: Outcome<NativeLauncher, string>): Finding {
     return finding(
       'launcher',
       'missing',
-      `programs take longer to start, from the node itself: ${opened.error}`,
+      `unavailable, so programs start more slowly: ${opened.error}`,
     );
   const { path, slowness } = opened.value;
   return finding('launcher', 'ok', slowness === null ? path : `${path}; ${slowness}`);
@@ -108,8 +108,8 @@ async function checkPython(searchPath: string): Promise<Finding> {
 const TOOLS = {
   taskset: 'programs are not pinned to the CPUs of their domain',
   setpriv: 'programs may gain privileges, and outlive a node that crashes',
-  prlimit: 'limits are held by control groups only',
-  flock: 'changes of resctrl are not locked against other programs',
+  prlimit: "only cgroups can enforce limits",
+  flock: "resctrl changes are not locked against other programs",
 } as const;
 
 /** The launcher does what all but one are for. */
@@ -128,18 +128,18 @@ async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Fin
 }
 
 async function checkFind(): Promise<Finding> {
-  if (await canMeasure()) return finding('find', 'ok', 'counts what runs keep on disk');
-  return finding('find', 'missing', 'what runs keep on disk is not limited: install findutils');
+  if (await canMeasure()) return finding('find', 'ok', "measures the disk usage of runs");
+  return finding('find', 'missing', "the disk usage of runs is not limited: install findutils");
 }
 
 async function checkValgrind(searchPath: string): Promise<Finding> {
   const valgrind = await findValgrind(searchPath);
   if (valgrind !== null) {
     const obstacle = await whyNoOnePass(valgrind);
-    if (obstacle === null) return finding('valgrind', 'ok', `${valgrind}; a benchmark takes one execution`);
-    return finding('valgrind', 'ok', `${valgrind}; for benchmarks of one execution: ${obstacle}`);
+    if (obstacle === null) return finding('valgrind', 'ok', `${valgrind}; one execution measures a whole curve`);
+    return finding('valgrind', 'ok', `${valgrind}; to measure a whole curve in one execution: ${obstacle}`);
   }
-  const message = 'profiles without cache partitions say nothing about cache: install valgrind';
+  const message = "without cache partitions, benchmarks cannot measure cache needs: install valgrind";
   return finding('valgrind', 'missing', message);
 }
 

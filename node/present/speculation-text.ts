@@ -3,9 +3,9 @@ import type { Run, RunDetail } from '../../client/index.ts';
 import { formatSeconds } from '../lib/format.ts';
 
 const RACES: Readonly<Partial<Record<Run['state'], string>>> = {
-  running: 'whichever succeeds first counts',
+  running: "the first success wins",
   succeeded: 'it succeeded first',
-  cancelled: 'it was ended, for it was not needed',
+  cancelled: "it was cancelled as no longer needed",
 };
 
 /** The second attempt, why there was one, and which of the two gave the result. */
@@ -15,6 +15,6 @@ export function describeRace(
 ): string {
   const [took, usual] = [race.after_seconds, race.expected_seconds].map((seconds) => formatSeconds(seconds));
   const where = race.beaten_node === null ? '' : ` on ${nameOf(race.beaten_node)}`;
-  const outcome = RACES[race.state] ?? `it came to nothing (fsched runs ${race.run_id})`;
-  return `it took ${took}${where}, and ${usual} are usual, so there was a second attempt on ${nameOf(race.node)}: ${outcome}`;
+  const outcome = RACES[race.state] ?? `it failed (fsched runs ${race.run_id})`;
+  return `the run took ${took}${where} instead of the expected ${usual}, so a speculative attempt started on ${nameOf(race.node)}: ${outcome}`;
 }

@@ -95,7 +95,7 @@ export function buildApp(context: AppContext): App {
     return refuse(context, request, reply, error);
   });
   app.setNotFoundHandler((request, reply) => {
-    const message = `there is nothing at ${request.method} ${path(request)}; GET /openapi.json describes this API`;
+    const message = `no route for ${request.method} ${path(request)}; GET /openapi.json describes this API`;
     return refuse(context, request, reply, new ApiError('NOT_FOUND', message));
   });
   const lambda = new LambdaApi(context);
@@ -216,7 +216,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
       return payload;
     }
     // Never twice: two nodes that each believe in the other would send it in circles.
-    if (context.senderOf(request) !== null) throw noMaster('this node is not master any more; ask again');
+    if (context.senderOf(request) !== null) throw noMaster("this node is no longer the master; retry the request");
     if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
     return (await forwarder.forward(request, reply, payload as IncomingMessage)) ?? payload;
   });
@@ -253,7 +253,7 @@ function refuse(
       'request failed',
     );
   const shown =
-    known ?? new ApiError('INTERNAL', 'this node failed to answer; its log has the cause, try again later');
+    known ?? new ApiError('INTERNAL', "internal error on this node; see its log for the cause, or try again later");
   if (shown.code === 'NO_MASTER' && context.senderOf(request) !== null) reply.header(NOT_MASTER_HEADER, '1');
   if (isLambdaRequest(request)) return sendLambdaError(reply, shown);
   return reply
@@ -306,7 +306,7 @@ function checkEncoding(message: IncomingMessage): void {
   if (encoding.toLowerCase() === 'identity' || !hasBody(message)) return;
   throw new ApiError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `the body is encoded (Content-Encoding: ${printable(encoding).slice(0, 100)}), and this API takes it plain: send it as it is`,
+    `unsupported Content-Encoding: ${printable(encoding).slice(0, 100)}; send the body uncompressed`,
     { 'accept-encoding': 'identity' },
   );
 }
@@ -326,7 +326,7 @@ function refuseOtherMethods(app: App, methods: ReadonlyMap<string, ReadonlySet<s
   for (const [url, allowed] of [...methods]) {
     const allow = [...allowed].sort().join(', ');
     const refuseMethod = async (request: FastifyRequest) => {
-      const message = `${request.method} is not possible at ${path(request)}; possible: ${allow}`;
+      const message = `${request.method} is not allowed at ${path(request)}; allowed methods: ${allow}`;
       throw new ApiError('METHOD_NOT_ALLOWED', message, { allow });
     };
     app.route({

@@ -8,10 +8,10 @@ import type { App, RouteContext } from './routes/context.ts';
 
 /** What a route forgets to ask for, everybody may; and what it forgets to tell, nobody learns. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
-  if (scope === undefined) throw new Error(`${method} ${url} does not say what scope it needs`);
+  if (scope === undefined) throw new Error(`${method} ${url} does not declare a scope`);
   const isTold = (scope === 'operate' || scope === 'admin') && !isRead(String(method));
   if (isTold !== (subject !== undefined))
-    throw new Error(`${method} ${url} says ${isTold ? 'nothing' : 'something'} to the audit trail`);
+    throw new Error(`${method} ${url} ${isTold ? 'must' : 'must not'} declare an audit subject`);
 }
 
 /** At the master, when all that was asked for is checked: what can't be recorded is refused. */

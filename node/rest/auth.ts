@@ -22,11 +22,11 @@ export interface DoorDependencies {
 }
 
 const TRY =
-  'send the header "Authorization: Bearer TOKEN" with a token of "fsched token create" or the one in DATA-DIR/api-token';
+  "send \"Authorization: Bearer TOKEN\" with a token from \"fsched token create\" or DATA-DIR/api-token";
 const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, string>> = {
-  UNKNOWN_TOKEN: `the token is wrong: ${TRY}`,
-  REVOKED: 'the token was revoked: ask whoever administers this cluster for another (fsched token create)',
-  EXPIRED: 'the token has expired: ask whoever administers this cluster for another (fsched token rotate)',
+  UNKNOWN_TOKEN: `the token is not valid for this cluster: ${TRY}`,
+  REVOKED: "the token was revoked: ask a cluster administrator for a new one (fsched token create)",
+  EXPIRED: "the token has expired: ask a cluster administrator for a new one (fsched token rotate)",
 };
 
 /**
@@ -73,11 +73,11 @@ export async function bearerOf(
 ): Promise<Principal> {
   const token = /^Bearer +(\S+) *$/i.exec(authorization)?.[1];
   if (token === undefined)
-    throw unauthorized(`the Authorization header is of a kind that this API does not know: ${TRY}`);
+    throw unauthorized(`unsupported or malformed Authorization header: ${TRY}`);
   const known = await backend.bearer(token, mayWait);
   if (known.ok) return known.value;
   if (known.error === 'UNDECIDED') {
-    const message = 'this node can not tell yet whether the token holds: try again in a second';
+    const message = "this node cannot verify the token yet: try again in a second";
     throw new ApiError('UNAVAILABLE', message, { 'retry-after': '1' });
   }
   throw unauthorized(FAULTS[known.error], 'invalid_token');
@@ -85,7 +85,7 @@ export async function bearerOf(
 
 export const needsToken = (): ApiError =>
   unauthorized(
-    `this API asks for a token: ${TRY}; on the node's own machine root, and its user where programs run as others, need none`,
+    `authentication required: ${TRY}; only local requests from root, or from the node's user if runs are isolated from it, need no token`,
   );
 
 /** `error` by RFC 6750, section 3.1. */
@@ -103,7 +103,7 @@ export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): v
   const what = tokenId === null ? who : `the token "${who}" (${tokenId})`;
   throw new ApiError(
     'FORBIDDEN',
-    `this needs the scope "${needed}", and ${what} has "${scope}": use a token with that scope (fsched token create --scope ${needed})`,
+    `this request needs the scope "${needed}", but ${what} has "${scope}": use a token with that scope (fsched token create --scope ${needed})`,
     challenge('insufficient_scope', needed),
   );
 }
@@ -138,7 +138,7 @@ function checkNotBrowserAttack(
     );
   }
   if (origin !== undefined && !isSameOrigin(origin, host, allowedHosts, tls === null ? 'http:' : 'https:')) {
-    throw new ApiError('FORBIDDEN', 'web pages of other origins may not use this API without a token');
+    throw new ApiError('FORBIDDEN', "cross-origin requests need an API token");
   }
 }
 

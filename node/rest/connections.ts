@@ -135,7 +135,7 @@ export class Connections {
 
   #refuse(caller: Caller, whose: string): void {
     const { raw } = caller;
-    const message = `${whose} too many connections to this node at a time: close some, or try again later`;
+    const message = `${whose} too many connections to this node: close some, or try again later`;
     caller.refusal = new ApiError('UNAVAILABLE', message, { 'retry-after': '5' });
     if (this.#refusing >= ROOM_TO_REFUSE) return void destroySoon(raw);
     this.#refusing += 1;

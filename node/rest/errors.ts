@@ -59,27 +59,27 @@ export function unwrap<T>(answer: Answer<T>): T {
 export const noMaster = (reason: string, retryAfterSeconds = 1): ApiError =>
   failureToError({ code: 'NO_MASTER', message: reason, retryAfterSeconds });
 
-export const JSON_TOO_LARGE = 'the JSON body is larger than this node takes; send less';
+export const JSON_TOO_LARGE = "the JSON body exceeds this node's size limit; split the request, or upload large data with POST /files";
 
 const SEND_JSON = 'send it with "Content-Type: application/json"';
 
 export const notJson = (type: string): ApiError =>
   new ApiError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `the body must be JSON, and is called ${JSON.stringify(printable(type).slice(0, 100))}: ${SEND_JSON}`,
+    `the body must be JSON, but its Content-Type is ${JSON.stringify(printable(type).slice(0, 100))}: ${SEND_JSON}`,
   );
 
 const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> = {
   FST_ERR_CTP_BODY_TOO_LARGE: ['TOO_LARGE', JSON_TOO_LARGE],
   FST_ERR_CTP_INVALID_MEDIA_TYPE: [
     'UNSUPPORTED_MEDIA_TYPE',
-    `the header Content-Type names no type: the body must be JSON, ${SEND_JSON}`,
+    `invalid Content-Type header: the body must be JSON, so ${SEND_JSON}`,
   ],
   FST_ERR_CTP_INVALID_CONTENT_LENGTH: [
     'BAD_REQUEST',
-    'the body does not have as many bytes as Content-Length says',
+    "the body length does not match Content-Length",
   ],
-  FST_ERR_MAX_PARAM_LENGTH: ['NOT_FOUND', 'there is nothing with so long an id'],
+  FST_ERR_MAX_PARAM_LENGTH: ['NOT_FOUND', "not found: the id in the path is too long"],
   FST_ERR_BAD_URL: ['BAD_REQUEST', 'the path is not a valid URL path; percent-encode special characters'],
 };
 

@@ -55,7 +55,7 @@ export class EventStreams {
 const tooMany = (why: string): ApiError =>
   new ApiError(
     'UNAVAILABLE',
-    `too many streams of events at this node (${why}): close some, or ask another node`,
+    `too many event streams on this node (${why}): close some, or use another node`,
     { 'retry-after': '5' },
   );
 

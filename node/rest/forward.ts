@@ -209,7 +209,7 @@ export class Forwarder {
 }
 
 const unreachable = (master: Other): ApiError =>
-  noMaster(`the master (${master.master}) was lost before it answered; try again when there is a new one`);
+  noMaster(`lost the connection to the master (${master.master}) before it responded; try again after the election`);
 
 async function collect(payload: Readable, limit: number): Promise<Buffer> {
   const chunks: Buffer[] = [];

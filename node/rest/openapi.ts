@@ -13,7 +13,7 @@ const KeyHeader = Type.Object({
       maxLength: 255,
       pattern: '^[ -~]*$',
       description:
-        'Any text of your own for this request, such as a UUID. Sent again with the same one it is not carried out twice, and gets the answer of the first time.',
+        "A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again.",
     }),
   ),
 });
@@ -36,7 +36,7 @@ export function registerOpenApi(app: App, version: string): void {
         title: 'fsched',
         version,
         description:
-          'Decentralised Function-as-a-Service scheduler. Every node serves this API; one that is not master forwards to the master. With "Cache-Control: max-stale" a GET is answered by what the asked node knows, and the header Age says how old that may be. The header Fsched-Tenant speaks for one tenant, where the token is of none. Errors are {"message", "code"}; before it has read a request, a node may answer 400, 408, 431 or 503 in this form, too.',
+          "Decentralised Function-as-a-Service scheduler. Every node serves this API and forwards requests to the master where needed. With \"Cache-Control: max-stale\", a GET is served from the node's local state, and the Age header gives its maximum age. The Fsched-Tenant header selects a tenant that the token can access. Errors have the form {\"message\", \"code\"}, including the 400, 408, 431 and 503 responses that a node can send before it reads a request.",
         license: { name: 'GPL-3.0-only', identifier: 'GPL-3.0-only' },
       },
       servers: [{ url: '/', description: 'The node that served this document.' }],
@@ -50,10 +50,10 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'triggers', description: 'Functions that consume RabbitMQ queues.' },
         { name: 'webhooks', description: 'Who is told when runs are over.' },
         { name: 'cluster', description: 'Members, capacity and health.' },
-        { name: 'predictor', description: 'How much cache a run is granted.' },
-        { name: 'tenants', description: 'Who shares the cluster.' },
-        { name: 'access', description: 'Tokens, and who did what.' },
-        { name: 'node', description: 'What any node answers by itself.' },
+        { name: 'predictor', description: "Prediction of cache needs." },
+        { name: 'tenants', description: "Tenants, quotas and usage." },
+        { name: 'access', description: "Tokens and the audit log." },
+        { name: 'node', description: "Endpoints that each node serves locally." },
       ],
       components: {
         securitySchemes: {
@@ -61,7 +61,7 @@ export function registerOpenApi(app: App, version: string): void {
             type: 'http',
             scheme: 'bearer',
             description:
-              'Not asked for on loopback of root, or of the user of the node where programs run as others.',
+              "API token. Not required for loopback requests from root, or from the node's user if runs are isolated from it.",
           },
         },
       },

@@ -100,7 +100,7 @@ export class RateLimits {
     const counted = await this.#count(request);
     if (counted.isAllowed || !counted.isExceeded) return;
     const seconds = Math.max(1, counted.ttlInSeconds);
-    const message = `too many requests at a time: ${counted.max} in ${WINDOW_MS / 1000} s is the most (--rate-limit); go on in ${seconds} s`;
+    const message = `rate limit exceeded: at most ${counted.max} requests in ${WINDOW_MS / 1000} s (--rate-limit); retry in ${seconds} s`;
     throw new ApiError('RATE_LIMITED', message, { 'retry-after': String(seconds) });
   }
 }

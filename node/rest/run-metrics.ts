@@ -9,39 +9,39 @@ import type { RestBackend } from './backend.ts';
 
 const PURPOSES = RunSpec.properties.purpose.enum;
 const ATTEMPTS = ['first', 'second'] as const;
-const COUNTED = 'Counted by the master of the moment: sum it over all nodes.';
+const COUNTED = "Recorded by the current master; sum over all nodes.";
 
 /** @returns a call that ends the counting */
 export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onRunProgress'>): Cancel {
   const ended = new Counter({
     name: 'fsched_runs_ended_total',
-    help: `Runs that are over, by how they ended. ${COUNTED}`,
+    help: `Finished runs, by final state. ${COUNTED}`,
     labelNames: ['purpose', 'state'],
     registers,
   });
   const attempts = new Counter({
     name: 'fsched_run_attempts_total',
-    help: `Places that were given to runs; more than one to those that were tried again. ${COUNTED}`,
+    help: `Run attempts placed on a node, including retries. ${COUNTED}`,
     labelNames: ['purpose'],
     registers,
   });
   const duration = new Histogram({
     name: 'fsched_run_duration_seconds',
-    help: `Wall time of the program alone, whatever became of it. ${COUNTED}`,
+    help: `Wall time of the program, whatever its outcome. ${COUNTED}`,
     labelNames: ['purpose'],
     buckets: [0.01, 0.1, 0.5, 2, 10, 60, 300, 1800, 7200],
     registers,
   });
   const wait = new Histogram({
     name: 'fsched_run_wait_seconds',
-    help: `From when a run was accepted to its first place; without those that wait for another run. ${COUNTED}`,
+    help: `Time from accepting a run to its first placement, excluding runs with dependencies. ${COUNTED}`,
     labelNames: ['purpose'],
     buckets: [0.01, 0.1, 1, 5, 30, 120, 600, 3600, 21_600],
     registers,
   });
   const races = new Counter({
     name: 'fsched_races_ended_total',
-    help: `Runs that are over and got a second attempt while the first took too long, by which of them ended it. ${COUNTED}`,
+    help: `Finished runs that had a speculative attempt, by which attempt finished the run. ${COUNTED}`,
     labelNames: ['attempt'],
     registers,
   });

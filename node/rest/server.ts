@@ -87,7 +87,7 @@ function endSlow(
   const { socket } = request;
   if (what === 'answer' || response.headersSent || !socket.writable) socket.destroy();
   else
-    answerAtOnce(socket, new ApiError('REQUEST_TIMEOUT', 'the body comes too slowly: send it again, faster'));
+    answerAtOnce(socket, new ApiError('REQUEST_TIMEOUT', "the request body arrived too slowly: retry on a faster connection"));
 }
 
 const REST = { subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
@@ -189,7 +189,7 @@ class FastifyRestServer implements RestServer {
 
   async start(): Promise<{ readonly host: string; readonly port: number }> {
     const { tls, functionUrls } = this.#options;
-    if (this.#state !== 'new') throw new RestServerError('STOPPED', 'a REST server starts once');
+    if (this.#state !== 'new') throw new RestServerError('STOPPED', "the REST server was already started");
     if (tls !== null) await this.#startTls(tls);
     const address = await listen(this.#app, this.#options, REST);
     const scheme = tls === null ? 'http' : 'https';
@@ -222,11 +222,11 @@ class FastifyRestServer implements RestServer {
       const trouble = certificateTrouble(pair, this.#deps.clock.nowMs());
       if (trouble?.refused) throw new TlsError('CERTIFICATE', trouble.message);
       this.#show(pair);
-      logger.info({ validTo: new Date(pair.validToMs).toISOString() }, 'certificate loaded again');
+      logger.info({ validTo: new Date(pair.validToMs).toISOString() }, "certificate reloaded");
       if (trouble !== null) logger.warn({}, trouble.message);
     } catch (error) {
       if (!(error instanceof TlsError)) throw error;
-      logger.error({ err: error }, `the certificate of before is kept: ${error.message}`);
+      logger.error({ err: error }, `reload failed, so the previous certificate stays in use: ${error.message}`);
     }
   }
 

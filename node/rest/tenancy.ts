@@ -27,7 +27,7 @@ export function reachOf({ headers, principal }: FastifyRequest): Reach {
   if (!isValid(TenantName, asked))
     throw new ApiError('BAD_REQUEST', `the header Fsched-Tenant must be ${expected(TenantName)}`);
   if (bound !== null && !isWithin(asked, bound))
-    throw new ApiError('FORBIDDEN', `the token is of the tenant ${bound}, and not of ${asked}`);
+    throw new ApiError('FORBIDDEN', `the token is restricted to tenant ${bound} and cannot access tenant ${asked}`);
   return { own: asked, within: asked };
 }
 
@@ -45,6 +45,6 @@ export function checkTenant({ tenant }: Principal, scope: RouteScope, isOfTenant
   if (tenant === null || isOfTenants || (scope !== 'operate' && scope !== 'admin')) return;
   throw new ApiError(
     'FORBIDDEN',
-    `this concerns the whole cluster, and the token is of the tenant ${tenant}: use one that is of none`,
+    `this is a cluster-wide operation, but the token is restricted to tenant ${tenant}: use a token without a tenant`,
   );
 }

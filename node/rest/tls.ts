@@ -41,18 +41,18 @@ export async function loadTls({ certFile, keyFile }: TlsFiles): Promise<TlsPair>
   const certificate = attempt(
     () => new X509Certificate(cert),
     'CERTIFICATE',
-    `there is no certificate in PEM in ${certFile} (--tls-cert)`,
+    `no PEM certificate in ${certFile} (--tls-cert)`,
   );
   const privateKey = attempt(
     () => createPrivateKey(key),
     'KEY',
-    `there is no private key in PEM in ${keyFile} (--tls-key), or it has a passphrase: store it without`,
+    `no PEM private key in ${keyFile} (--tls-key), or it has a passphrase: provide an unencrypted key`,
   );
   if (!certificate.checkPrivateKey(privateKey))
-    throw new TlsError('MISMATCH', `the key in ${keyFile} is not that of the certificate in ${certFile}`);
+    throw new TlsError('MISMATCH', `the key in ${keyFile} does not match the certificate in ${certFile}`);
   const secureContext: SecureContextOptions = { cert, key, minVersion: MIN_VERSION };
   // What OpenSSL finds too weak, or out of order, it says here.
-  attempt(() => createSecureContext(secureContext), 'CERTIFICATE', `${certFile} can't be used`);
+  attempt(() => createSecureContext(secureContext), 'CERTIFICATE', `${certFile} cannot be used`);
   return {
     secureContext,
     validFromMs: Date.parse(certificate.validFrom),
@@ -70,15 +70,15 @@ export function certificateTrouble(
   if (nowMs >= validToMs)
     return {
       refused: true,
-      message: `the certificate of REST expired at ${at(validToMs)}, clients refuse it: ${advice}`,
+      message: `the REST certificate expired at ${at(validToMs)}, so clients reject it: ${advice}`,
     };
   if (nowMs < validFromMs)
     return {
       refused: true,
-      message: `the certificate of REST is valid from ${at(validFromMs)} only: ${advice}, or set the clock`,
+      message: `the REST certificate is not valid before ${at(validFromMs)}: ${advice}, or correct the clock`,
     };
   if (nowMs < validToMs - WARNED_BEFORE_MS) return null;
-  return { refused: false, message: `the certificate of REST expires at ${at(validToMs)}: ${advice}` };
+  return { refused: false, message: `the REST certificate expires at ${at(validToMs)}: ${advice}` };
 }
 
 async function read(file: string, code: TlsError['code']): Promise<string> {
@@ -87,7 +87,7 @@ async function read(file: string, code: TlsError['code']): Promise<string> {
   } catch (cause) {
     const flag = code === 'KEY' ? '--tls-key' : '--tls-cert';
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new TlsError(code, `${flag}: ${file} can't be read: ${why}`, cause);
+    throw new TlsError(code, `${flag}: ${file} cannot be read: ${why}`, cause);
   }
 }
 

@@ -49,7 +49,7 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
     const [unknown] = isStrict ? unknownKeys(schema as Described, value) : [];
     if (unknown === undefined) return { value };
     const { key, known } = unknown;
-    const message = `the ${where} has no ${key}; it may have ${known.join(', ')}`;
+    const message = `unknown key ${key} in the ${where}; allowed keys: ${known.join(', ')}`;
     return { error: new ApiError('BAD_REQUEST', message) };
   };
 };

@@ -33,18 +33,18 @@ import { Platforms } from './function.ts';
 
 export const Hold = oneOf(['partition', 'pool', 'counted'], {
   description:
-    'What a run has its ways by, or on an emulated node would have: a partition of its own (which it may share with others when there are too few ways for all), a place in the shared pool, or accounts alone.',
+    "How the run's ways are allocated (or emulated): a partition, which may be shared when ways are scarce; the shared pool; or accounting only.",
 });
 export type Hold = Value<typeof Hold>;
 
 export const DomainMasks = Type.Object(
   {
-    reserve: WayMask({ description: "Of everything that isn't ours." }),
-    foreign: WayMask({ description: 'Of other programs that use resctrl.' }),
-    io: WayMask({ description: 'That I/O devices fill too.' }),
-    pool: WayMask({ description: 'Of the runs that share; 0 while there are none.' }),
+    reserve: WayMask({ description: "Ways reserved for processes outside fsched." }),
+    foreign: WayMask({ description: "Ways allocated by other programs that use resctrl." }),
+    io: WayMask({ description: "Ways shared with I/O devices." }),
+    pool: WayMask({ description: "Ways of the shared pool; 0 while it has no runs." }),
   },
-  { description: 'Where ways are that no single run holds: bit n is way n.' },
+  { description: "Bit masks of the ways that belong to no single run. Bit n is way n." },
 );
 export type DomainMasks = Value<typeof DomainMasks>;
 
@@ -65,18 +65,18 @@ export const DomainCapacity = Type.Object({
   minWays: whole({
     minimum: 1,
     maximum: MAX_WAYS,
-    description: 'The fewest ways that a run can be lent there.',
+    description: "Minimum ways that the domain can allocate to a run.",
   }),
   partitions: Type.Optional(
     whole({
-      description: 'The most partitions that its CLOSIDs allow at once. Absent without cache allocation.',
+      description: "Maximum simultaneous partitions, limited by CLOSIDs. Absent without cache allocation.",
     }),
   ),
-  occupancyBytes: nullable(whole({ description: 'That its runs fill; null where nothing is counted.' })),
+  occupancyBytes: nullable(whole({ description: "Cache occupancy of the domain's runs. Null without cache monitoring." })),
   poolBandwidthPercent: nullable(
     whole({
       maximum: 100,
-      description: 'Limit of memory bandwidth of the shared pool; null without a limit or a pool.',
+      description: "Memory bandwidth limit of the shared pool; null without a limit or a pool.",
     }),
   ),
 });
@@ -86,12 +86,12 @@ export const RunShare = Type.Object({
   runId: RunId,
   attempt: Attempt,
   domain: DomainId,
-  ways: whole({ minimum: 1, maximum: MAX_WAYS, description: 'That it counts for.' }),
+  ways: whole({ minimum: 1, maximum: MAX_WAYS, description: "Ways accounted to the run." }),
   hold: Hold,
-  mask: nullable(WayMask({ description: 'Ways that it may fill now: bit n is way n.' })),
+  mask: nullable(WayMask({ description: "Bit mask of the ways that the run can fill. Bit n is way n." })),
   occupancyBytes: nullable(whole()),
   sensitive: Type.Boolean({
-    description: 'Whether it gains from cache; if not it takes its share of a pool.',
+    description: "Whether the run benefits from dedicated cache. If not, it uses the shared pool.",
   }),
   overcommitted: Type.Optional(
     Type.Boolean({
@@ -103,27 +103,27 @@ export const RunShare = Type.Object({
 export type RunShare = Value<typeof RunShare>;
 
 export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
-  description: 'Whether the node can hold ways, plays it, or only accounts for them.',
+  description: "Whether the node enforces way allocations, emulates them, or only accounts for them.",
 });
 export type NodeEnforcement = Value<typeof NodeEnforcement>;
 
 /** What a node is and has to lend. */
 export const machine = {
-  version: name(64, { description: 'Of the program.' }),
+  version: name(64, { description: "fsched version." }),
   cpus: whole({ maximum: 0xffff }),
   cpuModel: CpuModel,
   memoryBytes: whole(),
   freeMemoryBytes: whole(),
-  load1: amount({ description: 'Load average of one minute.' }),
+  load1: amount({ description: "One-minute load average." }),
   enforcement: NodeEnforcement,
   profilers: listOf(name(64), 64, {
-    description: 'By what a benchmark can be measured there, the best first. A newer node may have others.',
+    description: "Profilers available on the node, best first. Newer nodes may report other names.",
   }),
   modelVersion: nullable(
-    whole({ description: "Of the predictor's weights in use, 0: those shipped; null: it uses none." }),
+    whole({ description: "Model version in use; 0 is the bundled model. Null if the node uses none." }),
   ),
-  takesRuns: Type.Boolean({ description: 'Whether it starts runs now; if not, its troubles say why.' }),
-  troubles: listOf(sentence({ maxLength: 1024 }), 16, { description: 'What its operator must mend.' }),
+  takesRuns: Type.Boolean({ description: "Whether the node accepts runs. If not, its health warnings give the reason." }),
+  troubles: listOf(sentence({ maxLength: 1024 }), 16, { description: "Health warnings that need an operator's attention." }),
 };
 
 const Flag = Type.Optional(Type.Literal(true));
@@ -159,7 +159,7 @@ export const CapacityNotice = Type.Refine(
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),
     },
-    { 'x-expected': 'a notice that has each domain once, and no more free ways than ways' },
+    { 'x-expected': "a capacity notice with unique domains and no more free ways than total ways" },
   ),
   ({ domains }) =>
     domains.every(({ freeWays, ways }) => freeWays <= ways) &&
@@ -176,16 +176,16 @@ export const TableVersions = Type.Object(
     profiles: whole(),
     runs: whole(),
     models: whole(),
-    observations: whole({ description: 'Times of runs as evidence of their tasks.' }),
+    observations: whole({ description: "Number of changes to the recorded run times." }),
   },
-  { description: 'How often each table has changed.' },
+  { description: "Number of changes to each replicated table." },
 );
 /** Counts changes, so that two nodes can tell at a glance whether they hold the same. */
 export type TableVersions = Value<typeof TableVersions>;
 
 export const TableChecksum = Type.Object(
   { number: whole(), sha256: Sha256 },
-  { description: 'Of all tables, after so many times ten thousand changes.' },
+  { description: "Checksum of the replicated state, taken every 10,000 changes." },
 );
 export type TableChecksum = Value<typeof TableChecksum>;
 

@@ -27,7 +27,7 @@ import { ProfilerName } from './task.ts';
 import { isWithin, TenantName, tenantOf } from './tenant.ts';
 
 export const EventId = whole({
-  description: 'Index of its entry in the log: the same at every node, and greater for what came later.',
+  description: "Index of the event's log entry. Ids increase, and are the same on every node.",
 });
 export type EventId = Value<typeof EventId>;
 
@@ -37,9 +37,9 @@ const reason = (description: string) => sentence({ maxLength: MAX_REASON_LENGTH,
 
 const head = {
   id: EventId,
-  atMs: nullable(moment({ description: 'By the clock of the master; null: an older version did not tell.' })),
+  atMs: nullable(moment({ description: "Event time on the master's clock. Null for events from older versions." })),
 };
-const node = { node: NodeId, nodeName: nullable(name(64, { description: 'Null: it left long ago.' })) };
+const node = { node: NodeId, nodeName: nullable(name(64, { description: "Node name. Null if the node left and its name is no longer retained." })) };
 /** `tenant` is absent for the default one. */
 const task = { taskId: TaskId, functionName: FunctionName, tenant: Type.Optional(TenantName) };
 const run = { runId: RunId, ...task, purpose: RunSpec.properties.purpose };
@@ -52,54 +52,54 @@ const event = <const T extends string, const P extends Type.TProperties>(
 ) => Type.Object({ type: Type.Literal(type), ...head, ...properties }, { description });
 
 export const ClusterEvent = Type.Union([
-  event('run-queued', 'It waits. What finds a place at once is told by `run-placed` alone.', run),
-  event('run-placed', 'It goes to a node.', { ...attempt, domain: DomainId, ways: Ways }),
-  event('run-started', 'Its program runs. Those that take less than some 50 ms end without it.', attempt),
-  event('run-requeued', 'An attempt came to nothing, and it waits for the next.', {
+  event('run-queued', "A run was queued. A run that is placed immediately emits only `run-placed`.", run),
+  event('run-placed', "A run was placed on a node.", { ...attempt, domain: DomainId, ways: Ways }),
+  event('run-started', "A run's program started. Runs shorter than about 50 ms omit this event.", attempt),
+  event('run-requeued', "An attempt failed and the run was requeued.", {
     ...attempt,
-    reason: reason('Why the attempt came to nothing.'),
+    reason: reason("Why the attempt failed."),
   }),
-  event('run-raced', 'It took much longer than was expected, so it is also carried out on another node.', {
+  event('run-raced', "A speculative attempt started on another node, because the run is much slower than expected.", {
     ...run,
     ...node,
-    afterSeconds: amount({ description: 'For so long it had had its place.' }),
+    afterSeconds: amount({ description: "Seconds since the first attempt was placed." }),
     expectedSeconds: amount(),
   }),
-  event('run-ended', 'Told once of each run, however it ended.', {
+  event('run-ended', "A run finished. Emitted once per run, whatever the outcome.", {
     ...run,
-    node: nullable({ ...NodeId, description: 'Where it last had a place; null: it never had one.' }),
+    node: nullable({ ...NodeId, description: "Node of the last attempt. Null if the run was never placed." }),
     nodeName: node.nodeName,
     attempt: Attempt,
     state: oneOf(TERMINAL_STATES),
-    exitStatus: nullable(whole({ maximum: 255, description: 'Null: it has no result.' })),
-    seconds: nullable(amount({ description: 'Wall time of the program alone.' })),
-    error: nullable(reason('What went wrong and what to do.')),
+    exitStatus: nullable(whole({ maximum: 255, description: "Exit code of the program. Null if the run has no result." })),
+    seconds: nullable(amount({ description: "Wall time of the program." })),
+    error: nullable(reason("The cause of the failure and its remedy.")),
   }),
-  event('task-uploaded', 'It can be run.', { ...task, size: whole({ description: 'Bytes.' }) }),
-  event('task-benchmarked', 'It was measured at an input size.', {
+  event('task-uploaded', "A task was uploaded.", { ...task, size: whole({ description: 'Bytes.' }) }),
+  event('task-benchmarked', "A task was benchmarked at an input size.", {
     ...task,
     ...node,
     inputSize: InputSize,
     profiler: ProfilerName,
   }),
-  event('task-deleted', 'It is gone, with what was measured of it.', task),
-  event('member-joined', 'A node takes part from now on.', node),
-  event('member-left', 'It was removed.', node),
-  event('member-drained', 'It gets no new runs.', node),
-  event('member-undrained', 'It gets runs again.', node),
-  event('master-changed', 'Another node leads, or the same one again.', { ...node, term: Term }),
-  event('model-changed', 'Another version of the model is the current one.', {
-    version: whole({ description: "Of the predictor's weights; 0: as shipped." }),
+  event('task-deleted', "A task and its profiles were deleted.", task),
+  event('member-joined', "A node joined the cluster.", node),
+  event('member-left', "A node was removed from the cluster.", node),
+  event('member-drained', "A node was drained and accepts no new runs.", node),
+  event('member-undrained', "A node accepts runs again.", node),
+  event('master-changed', "A master was elected or re-elected.", { ...node, term: Term }),
+  event('model-changed', "The current model version changed.", {
+    version: whole({ description: "Model version; 0 is the bundled model." }),
   }),
   event(
     'events-missed',
-    'The node no longer has all that was asked for: what became of runs until this id tells `/runs`. Those after it follow.',
-    { after: { ...EventId, description: 'The id that was asked for.' } },
+    "The node no longer retains the requested events up to this id. Later events follow. Use `/runs` for the current state of runs.",
+    { after: { ...EventId, description: "The event id that the client asked to start after." } },
   ),
   event(
     'events-ended',
-    'The last one of a stream whose node hears of nothing any more: go on at another node after this id.',
-    { reason: reason('Why that is.') },
+    "The node no longer receives events and closes the stream. Resume at another node after this id.",
+    { reason: reason("Why the stream ended.") },
   ),
 ]);
 export type ClusterEvent = Value<typeof ClusterEvent>;

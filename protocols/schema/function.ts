@@ -27,7 +27,7 @@ export const Handler = Type.Object({
     description: 'Language runtime. provided: `file` is a Lambda bootstrap.',
   }),
   file: Type.String({ maxLength: 1024, pattern: PLAIN_PATH, description: 'Module path in the bundle.' }),
-  name: name(255, { description: 'Name of the function in that module.' }),
+  name: name(255, { description: "Name of the function in the handler's module." }),
 });
 export type Handler = Value<typeof Handler>;
 

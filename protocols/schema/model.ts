@@ -10,40 +10,40 @@ export const PREDICTION_BACKEND = 'cpu';
 
 const ModelScore = Type.Object(
   {
-    loss: Type.Number({ description: 'Mean negative log likelihood; less is better. What decides.' }),
-    within: Type.Number({ description: 'Share of choices that stay within 5 % of the whole cache.' }),
-    waysRatio: Type.Number({ description: 'Ways chosen, relative to the fewest that would have done.' }),
-    questions: whole({ description: 'Held-out questions that were asked.' }),
+    loss: Type.Number({ description: "Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted." }),
+    within: Type.Number({ description: "Fraction of allocations with at most 5 % slowdown." }),
+    waysRatio: Type.Number({ description: "Ways chosen, relative to the minimum sufficient ways." }),
+    questions: whole({ description: "Number of held-out predictions evaluated." }),
   },
-  { description: 'How good it is on tasks that it was not trained on.' },
+  { description: "Model quality on held-out tasks." },
 );
 export type ModelScore = Value<typeof ModelScore>;
 
 const TrainingExtent = Type.Object(
   { functions: whole(), curves: whole(), points: whole() },
-  { description: 'All that it was trained on, what ships with the program included.' },
+  { description: "Size of the training set, including the bundled data." },
 );
 export type TrainingExtent = Value<typeof TrainingExtent>;
 
 export const LearnedFrom = Type.Object(
   {
-    tasks: whole({ description: 'Tasks of the cluster whose curves see the cache.' }),
-    points: whole({ description: 'Different points of those curves.' }),
+    tasks: whole({ description: "Number of the cluster's tasks with cache profiles." }),
+    points: whole({ description: "Number of distinct points in the cache profiles." }),
   },
-  { description: 'What the cluster had measured by then.' },
+  { description: "The cluster's measurements at training time." },
 );
 /** Evidence of the cluster that sees the cache; when there is enough more, it is time for the next training. */
 export type LearnedFrom = Value<typeof LearnedFrom>;
 
 export const DroppedModel = Type.Object({
-  base: whole({ description: 'The version that it was trained from.' }),
+  base: whole({ description: "The model version that training started from." }),
   /** Scores of `base` and of this, on the same held-out tasks. */
   before: ModelScore,
   after: ModelScore,
   extent: TrainingExtent,
   learned: LearnedFrom,
   seed: whole(),
-  backend: name(64, { description: 'Of TensorFlow, that trained it.' }),
+  backend: name(64, { description: "TensorFlow backend used for training." }),
   node: NodeId,
   trainedAtMs: moment(),
 });

@@ -44,7 +44,7 @@ import { TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
 
 export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
-  description: 'What the choice of ways rests on: nothing, a benchmark at this input size, or at others.',
+  description: "Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs.",
 });
 export type Mode = Value<typeof Mode>;
 
@@ -65,7 +65,7 @@ export const isPlaced = ({ state }: { readonly state: RunState }): boolean =>
 
 export const Enforcement = oneOf(['enforced', 'shared', 'unenforced'], {
   description:
-    'Whether resctrl held the ways, the run was in the shared pool, or they were only accounted for.',
+    "Whether the run's ways were enforced by resctrl, shared with other runs, or only accounted for.",
 });
 export type Enforcement = Value<typeof Enforcement>;
 
@@ -73,21 +73,21 @@ export const Isolation = Type.Object(
   {
     user: name(256),
     ownUser: Type.Optional(
-      Type.Boolean({ description: 'Whether no other run had that user. Older versions do not tell.' }),
+      Type.Boolean({ description: "Whether the run had an exclusive user id. Not reported by older versions." }),
     ),
     limits: oneOf(['cgroup', 'prlimit', 'none']),
     sandbox: oneOf(['launcher', 'bubblewrap', 'none'], {
-      description: 'Who made it: the launcher of the node, or bubblewrap.',
+      description: "Sandbox implementation: the node's launcher, or bubblewrap.",
     }),
     seccomp: Type.Optional(
       Type.Boolean({
-        description: 'Whether system calls that no function needs were refused. Older versions do not tell.',
+        description: "Whether a seccomp filter restricted system calls. Not reported by older versions.",
       }),
     ),
     network: Type.Boolean({ description: 'Whether the program could reach the network.' }),
-    pinned: Type.Boolean({ description: 'Whether it was kept to the CPUs of its LLC domain.' }),
+    pinned: Type.Boolean({ description: "Whether the program was pinned to the CPUs of its LLC domain." }),
   },
-  { description: 'What kept the program from the machine and from other programs.' },
+  { description: "How the program was isolated from the host and other programs." },
 );
 export type Isolation = Value<typeof Isolation>;
 
@@ -97,11 +97,11 @@ const Counter = (description: string) =>
 export const CacheUse = Type.Object(
   {
     samples: whole(),
-    occupancyBytes: Counter('Of its LLC domain; may exceed its ways, for old lines stay where they are.'),
-    bandwidthBytesPerSecond: Counter('To and from all memory.'),
-    localBandwidthBytesPerSecond: Counter('To and from the memory of its own NUMA node.'),
+    occupancyBytes: Counter("Cache occupancy in the run's LLC domain. It can exceed the allocated ways, because existing lines stay until evicted."),
+    bandwidthBytesPerSecond: Counter("Total memory bandwidth."),
+    localBandwidthBytesPerSecond: Counter("Memory bandwidth within the local NUMA node."),
   },
-  { description: 'What the counters of the hardware said of the run; null where one said nothing.' },
+  { description: "Hardware counters of the run. An unavailable counter is null." },
 );
 export type CacheUse = Value<typeof CacheUse>;
 export type CounterSummary = NonNullable<CacheUse['occupancyBytes']>;
@@ -109,7 +109,7 @@ export type CounterSummary = NonNullable<CacheUse['occupancyBytes']>;
 const ProcessCensus = Type.Object({
   count: whole(),
   mostly: sentence({ description: 'Command of the process with the most cycles.' }),
-  share: amount({ maximum: 1, description: 'Its share of all cycles.' }),
+  share: amount({ maximum: 1, description: "The busiest process's share of all cycles." }),
 });
 /** Counts are added up over all processes of a program, which may be more than it looks. */
 export type ProcessCensus = Value<typeof ProcessCensus>;
@@ -120,12 +120,12 @@ export const Measurement = Type.Object(
     counts: nullable(
       Type.Object(
         {
-          cycles: whole({ description: 'Simulated from the counts of instructions and misses.' }),
+          cycles: whole({ description: "Cycles estimated from instruction and miss counts." }),
           iRefs: whole(),
           l1Misses: whole(),
           llMisses: whole(),
         },
-        { description: 'Of a simulation, over all processes of the program; null when it was timed.' },
+        { description: "Simulated counts across all processes of the program. Null for timed measurements." },
       ),
     ),
     processes: nullable(ProcessCensus),
@@ -133,17 +133,17 @@ export const Measurement = Type.Object(
     calls: Type.Optional(HandlerCalls),
     curve: Type.Optional(
       listOf(Type.Object({ ways: Ways, seconds: amount(), llMisses: whole() }), MAX_WAYS, {
-        description: 'The same for each number of ways, where it was asked for and one execution told.',
+        description: "Measurements for each way count, if requested and available from one execution.",
       }),
     ),
   },
-  { description: 'What the profiler read; counts are those of a simulation.' },
+  { description: "The profiler's measurement. Counts are simulated." },
 );
 export type Measurement = Value<typeof Measurement>;
 
 export const Llc = Type.Object(
   { ways: Ways, wayBytes: WayBytes, cpuModel: CpuModel },
-  { description: 'A last-level cache, as far as times of runs on it can be compared.' },
+  { description: "The properties of a last-level cache that make run times comparable." },
 );
 export type Llc = Value<typeof Llc>;
 
@@ -167,12 +167,12 @@ export type Output = Value<typeof Output>;
 
 export const ProgramUsage = Type.Object(
   {
-    userNs: whole({ description: 'Time of CPUs in the program.' }),
-    systemNs: whole({ description: 'Time of CPUs in the kernel for it.' }),
-    minorFaults: whole({ description: 'Pages that it got without a disk.' }),
-    peakMemoryBytes: whole({ description: 'The most that its largest process had in memory.' }),
+    userNs: whole({ description: "User CPU time." }),
+    systemNs: whole({ description: "System CPU time." }),
+    minorFaults: whole({ description: "Minor page faults." }),
+    peakMemoryBytes: whole({ description: "Peak resident memory of the largest process." }),
   },
-  { description: 'Of the program and all that it waited for, as getrusage(2) counts.' },
+  { description: "Resource usage of the program and the children it waited for, from getrusage(2)." },
 );
 export type ProgramUsage = Value<typeof ProgramUsage>;
 
@@ -181,16 +181,16 @@ export const executed = {
   pid: nullable(whole({ maximum: 0x7fff_ffff })),
   exitStatus: whole({
     maximum: 255,
-    description: '128 + number of the signal that ended it; 127: could not be started.',
+    description: "Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.",
   }),
   signal: nullable(name(32)),
-  executionTimeNs: whole({ description: 'Wall time of the program alone.' }),
+  executionTimeNs: whole({ description: "Wall time of the program." }),
   measurement: nullable(Measurement),
   /** When its directory, file, user and ways stood ready. Older versions do not tell; nor is it of what never started. */
   preparedAtMs: Type.Optional(moment()),
   /** Older versions do not tell. */
   warm: Type.Optional(
-    Type.Boolean({ description: 'Whether its process stood ready before there was a run.' }),
+    Type.Boolean({ description: "Whether the run used a pre-started process." }),
   ),
   /** When the program began; it ended `executionTimeNs` later. */
   startedAtMs: moment(),
@@ -198,10 +198,10 @@ export const executed = {
   usage: Type.Optional(nullable(ProgramUsage)),
   cpus: Cpus,
   enforcement: Enforcement,
-  enforcementReason: nullable(sentence({ description: 'Why it is not `enforced`.' })),
+  enforcementReason: nullable(sentence({ description: "Why the ways were not `enforced`." })),
   cacheUse: nullable(CacheUse),
   bandwidthPercent: Type.Optional(
-    whole({ maximum: 100, description: 'Limit of its memory bandwidth; absent: it had none of its own.' }),
+    whole({ maximum: 100, description: "Memory bandwidth limit of the run. Absent if it had no individual limit." }),
   ),
   isolation: nullable(Isolation),
   llc: nullable(Llc),
@@ -211,7 +211,7 @@ export const executed = {
     whole({
       maximum: MAX_WAYS,
       description:
-        'Ways that it had for nearly all of its time, where it was lent spare ones; 0: they came and went too often.',
+        "Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often.",
     }),
   ),
 };
@@ -237,11 +237,11 @@ export const RunChoice = Type.Object(
   {
     needed: whole({
       maximum: MAX_WAYS,
-      description: 'The fewest ways that keep the slowdown within what is allowed.',
+      description: "Minimum ways for the allowed slowdown.",
     }),
     ways: whole({
       maximum: MAX_WAYS,
-      description: 'Ways wanted: more than needed while they are free and help.',
+      description: "Ways requested, including spare ways that are free and useful.",
     }),
     expectedSlowdown: amount({ description: 'Expected with these ways, relative to the whole cache.' }),
     atMost: amount({
@@ -250,7 +250,7 @@ export const RunChoice = Type.Object(
     }),
     maxSlowdown: Type.Number({ minimum: 1, maximum: 100, description: 'What the request allowed.' }),
     model: name(64),
-    modelVersion: nullable(whole({ description: 'Null for a method without weights.' })),
+    modelVersion: nullable(whole({ description: "Model version. Null for a method without weights." })),
   },
   { description: 'Why it got so many ways. Null for benchmarks and for functions without a cache curve.' },
 );
@@ -367,7 +367,7 @@ export const MAX_ATTEMPT_ERROR = 2048;
 export const EarlierAttempt = Type.Object({
   attempt: Attempt,
   node: NodeId,
-  state: oneOf(TERMINAL_STATES, { description: '`lost` if its node stopped, died or could not start it.' }),
+  state: oneOf(TERMINAL_STATES, { description: "Outcome of the attempt; `lost` if its node stopped, died or could not start it." }),
   error: nullable(sentence({ maxLength: MAX_ATTEMPT_ERROR })),
   startedAtMs: nullable(moment()),
   finishedAtMs: moment(),
@@ -413,7 +413,7 @@ export const Run = Type.Object({
   startedAtMs: nullable(moment()),
   finishedAtMs: nullable(moment()),
   result: nullable(RunResult),
-  error: nullable(sentence({ description: 'What went wrong and what to do.' })),
+  error: nullable(sentence({ description: "The cause of the failure and its remedy." })),
 });
 export type Run = Value<typeof Run>;
 

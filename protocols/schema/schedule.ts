@@ -26,12 +26,12 @@ export const MAX_SCHEDULED_PARAMETERS_BYTES = 16 * 1024;
 
 export const Missed = oneOf(['skip', 'once', 'all'], {
   description:
-    'What becomes of times that passed while no run could be made: none is made up for, only the latest, or all of the last 24 hours. A time counts as missed by skip after a minute.',
+    "Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours.",
 });
 export type Missed = Value<typeof Missed>;
 
 export const Overlap = oneOf(['allow', 'skip'], {
-  description: 'Whether a run is made while the last one of the schedule is not over.',
+  description: "Whether to create a run while the schedule's previous run is unfinished.",
 });
 
 export const Schedule = Type.Object({
@@ -45,7 +45,7 @@ export const Schedule = Type.Object({
     examples: ['*/5 * * * *'],
   }),
   timezone: name(64, {
-    description: 'IANA time zone in which the expression is meant.',
+    description: "IANA time zone of the cron expression.",
     examples: ['Europe/Berlin'],
   }),
   /** JSON text, as in the spec of a run. */
@@ -59,7 +59,7 @@ export const Schedule = Type.Object({
   missed: Missed,
   overlap: Overlap,
   createdAtMs: moment(),
-  createdBy: name(255, { description: 'Who made it.' }),
+  createdBy: name(255, { description: "Creator of the schedule." }),
   /** Whose function it is. Absent: the default one. */
   tenant: Type.Optional(TenantName),
   /** The name must be unique in its tenant only (feature `tenantNames`). Absent: in the whole cluster. */

@@ -11,32 +11,32 @@ export const DEFAULT_TENANT = 'default';
 export const TenantName = Type.String({
   maxLength: 128,
   pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\\.[a-z0-9]([a-z0-9-]*[a-z0-9])?){0,3}$',
-  description: 'Name of a tenant; `acme.web` is a part of `acme`.',
+  description: "Tenant name. `acme.web` is a sub-tenant of `acme`.",
   'x-expected':
-    'the name of a tenant: lower-case letters, digits and hyphens, and up to three dots between its parts',
+    "a tenant name: up to four dot-separated parts of lower-case letters, digits and hyphens",
   examples: ['acme.web'],
 });
 export type TenantName = Value<typeof TenantName>;
 
-const limit = (description: string) => nullable(whole({ description: `${description}; null: any number.` }));
+const limit = (description: string) => nullable(whole({ description: `${description}. Null for no limit.` }));
 
 export const TenantLimits = Type.Object({
-  runs: limit('Runs at the same time'),
-  ways: limit('Ways of cache at the same time'),
+  runs: limit("Maximum concurrent runs"),
+  ways: limit("Maximum cache ways allocated at a time"),
   waySecondsPerDay: limit(
-    'Ways times seconds that its runs may hold them in a day of UTC; others wait for the next',
+    "Maximum way-seconds per day (UTC); further runs wait for the next day",
   ),
-  queued: limit('Runs that wait'),
-  storedBytes: limit('Bytes of its uploaded files'),
+  queued: limit("Maximum queued runs"),
+  storedBytes: limit("Maximum bytes of stored files"),
 });
 export type TenantLimits = Value<typeof TenantLimits>;
 
 export const TenantRetention = Type.Object(
   {
-    runs: Type.Optional(whole({ minimum: 1, description: 'How many finished runs are kept.' })),
-    seconds: Type.Optional(whole({ minimum: 60, description: 'For how long after they finish.' })),
+    runs: Type.Optional(whole({ minimum: 1, description: "Number of finished runs to retain." })),
+    seconds: Type.Optional(whole({ minimum: 60, description: "Seconds to retain a run after it finishes." })),
     bytes: Type.Optional(
-      whole({ minimum: 1024 ** 2, description: 'Of their records, logs and return values.' }),
+      whole({ minimum: 1024 ** 2, description: "Maximum bytes of retained run records, logs and return values." }),
     ),
   },
   { description: 'An absent setting comes from the parent tenant, or else from the options of the master.' },
@@ -48,7 +48,7 @@ export const Tenant = Type.Object({
   weight: whole({
     minimum: 1,
     maximum: 1000,
-    description: 'Where ways are scarce it gets them in the ratio of the weights of those who want some.',
+    description: "Fair-share weight. Competing tenants share scarce ways in proportion to their weights.",
   }),
   limits: TenantLimits,
   retention: Type.Optional(TenantRetention),
@@ -67,8 +67,8 @@ export const NO_LIMITS: TenantLimits = {
 /** What the runs of a tenant that are over had. */
 export const TenantAccount = Type.Object({
   name: TenantName,
-  runs: whole({ description: 'That ended.' }),
-  wayMs: whole({ description: 'Ways times milliseconds that they held them.' }),
+  runs: whole({ description: "Number of finished runs." }),
+  wayMs: whole({ description: "Cache usage, in ways times milliseconds." }),
   /** Since the epoch, in UTC. */
   day: whole(),
   /** Of those, on that day. */

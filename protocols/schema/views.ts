@@ -53,19 +53,19 @@ export type CapacityView = Value<typeof CapacityView>;
 export const MemberView = Type.Object({
   member: Member,
   role: oneOf(['master', 'voter', 'learner', 'worker'], {
-    description: 'worker: never votes, because its join token said so; learner: may vote when there is room.',
+    description: "Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter.",
   }),
   host: sentence({ description: "Host or IP of the member's mesh address." }),
   alive: Type.Boolean(),
-  lastHeardMs: nullable(amount({ description: 'Since it was last heard; null: never.' })),
+  lastHeardMs: nullable(amount({ description: "Time since the member's last heartbeat. Null if there was none." })),
   capacity: nullable(CapacityView),
   /** What follows older versions do not tell. */
   drained: Type.Optional(
-    Type.Boolean({ description: 'Whether it gets no new runs and hands leadership over.' }),
+    Type.Boolean({ description: "A drained node accepts no new runs and transfers leadership." }),
   ),
-  runs: Type.Optional(whole({ description: 'That it carries out, by the tables.' })),
+  runs: Type.Optional(whole({ description: "Runs assigned to the member in the replicated state." })),
   lag: Type.Optional(
-    nullable(whole({ description: 'Log entries that it lacks; null where the master has not heard it.' })),
+    nullable(whole({ description: "Replication lag in log entries. Null if the member has not responded to the master." })),
   ),
   reserved: Type.Optional(
     Type.Object(
@@ -106,7 +106,7 @@ export const ClusterView = Type.Object({
   running: whole(),
   health: Type.Object({
     state: oneOf(['healthy', 'degraded']),
-    reasons: Type.Array(sentence({ description: 'What is wrong and what to do.' })),
+    reasons: Type.Array(sentence({ description: "Human-readable problem and remedy. The wording can change between releases." })),
   }),
 });
 export type ClusterView = Value<typeof ClusterView>;
@@ -116,11 +116,11 @@ export const DriftView = Type.Object(
     sinceMs: moment(),
     inputSize: InputSize,
     ways: Ways,
-    beforeSeconds: amount({ description: 'Typical time that was believed before.' }),
+    beforeSeconds: amount({ description: "Typical run time before the drift." }),
     afterSeconds: amount(),
-    message: sentence({ description: 'What has changed and what to do.' }),
+    message: sentence({ description: "The detected change and its remedy." }),
   },
-  { description: 'That it behaves otherwise than measured. Null: it does not.' },
+  { description: "Drift of the task's run times from its profiles. Null if none was detected." },
 );
 export type DriftView = Value<typeof DriftView>;
 
@@ -128,7 +128,7 @@ const PeerView = Type.Object({
   id: NodeId,
   connected: Type.Boolean(),
   addresses: Type.Array(sentence()),
-  remoteAddress: nullable(sentence({ description: 'Of the open connection; null without one.' })),
+  remoteAddress: nullable(sentence({ description: "Remote address of the open connection. Null if not connected." })),
   rttMs: nullable(amount()),
   /** Clock.monotonicMs() of the last byte of protocol or gossip heard from it; null: never. */
   lastHeardAtMs: nullable(amount()),

@@ -37,12 +37,12 @@ test('a cluster is backed up at work, restored elsewhere, and others join it the
   // By way of a node that isn't master.
   const file = join(first.dataDir, 'cluster.backup');
   const { stdout } = await run(process.execPath, [BUNDLE, 'backup', file], { env: second.environment });
-  assert.match(stdout, /cluster\.backup has .*: 2 tasks and 2 runs\nsealed {4}secrets of teller; /);
+  assert.match(stdout, /cluster\.backup .*: 2 tasks and 2 runs\nencrypted secrets of teller; /);
   await first.upload('later.sh', 'echo later\n');
 
   const dataDir = cluster.nextDataDir;
   const restored = await run(process.execPath, [BUNDLE, 'restore', file, '--data-dir', dataDir]);
-  assert.match(restored.stdout, /knows {5}2 tasks and 2 runs.*It is a cluster of one node now/s);
+  assert.match(restored.stdout, /2 tasks and 2 runs.*single-node cluster/s);
   await copyFile(join(first.dataDir, 'cluster-key'), join(dataDir, 'cluster-key'));
   const founder = await cluster.add();
   const health = (await founder.get('/healthz')).json;

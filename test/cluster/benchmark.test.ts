@@ -174,7 +174,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     );
     child.kill('SIGINT');
     assert.equal(await ended, 130);
-    assert.match(await said, /the node ends the benchmark, and nothing of it is kept/);
+    assert.match(await said, /interrupted: .*cancels the benchmark/);
     await eventually('the end of its run', async () => {
       const { runs } = (await node.get(`/runs?task_id=${task}`)).json;
       return runs[0].state === 'cancelled';

@@ -32,7 +32,7 @@ test('of three voters two are lost for ever: the last one goes on by itself, and
 
   const preview = await fsched('recover', '--data-dir', left.dataDir);
   assert.equal(preview.code, 0, preview.stderr);
-  assert.match(preview.stdout, /1 tasks and 0 runs.*left out {2}node-2, node-3.*Nothing was changed/s);
+  assert.match(preview.stdout, /1 tasks and 0 runs.*removed +node-2, node-3.*Nothing was changed/s);
   const done = await fsched('recover', '--data-dir', left.dataDir, '--yes', '--json');
   assert.equal(done.code, 0, done.stderr);
   const { newClusterId, removed, salvage } = JSON.parse(done.stdout);
@@ -101,7 +101,7 @@ test('a node that was alone and whose log is damaged keeps what comes before the
   await assert.rejects(first.start(), /is damaged .* fsched recover/s);
   const done = await fsched('recover', '--data-dir', first.dataDir, '--yes');
   assert.equal(done.code, 0, done.stderr);
-  assert.match(done.stdout, /damaged {3}what came after entry \d+ is lost; it once had \d+ entries/);
+  assert.match(done.stdout, /damaged .* after \d+ .*lost; .*\d+ entries/);
   await first.start();
   const kept = await namesOf(first);
   assert.ok(kept.length > 0 && kept.length < 20, `${kept.length} tasks`);

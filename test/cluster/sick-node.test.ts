@@ -100,7 +100,7 @@ test('a node for which there is no launcher runs programs as others do, and heal
     assert.equal(status, 'ok');
     assert.match(
       troubles.join(),
-      /programs take longer to start, from the node itself: .*: no such machine$/,
+      /more slowly: .*: no such machine$/,
     );
   } finally {
     await rm(place, { recursive: true });

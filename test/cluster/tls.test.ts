@@ -28,7 +28,7 @@ test('a node serves https, and reads a renewed certificate at SIGHUP', { skip: n
   const node = await cluster.add(['--tls-cert', live.certFile, '--tls-key', live.keyFile]);
   assert.match(node.rest, /^https:\/\/127\.0\.0\.1:\d+$/);
   const before = await ask(node, authority.ca);
-  assert.match(before.troubles, /the certificate of REST expires at/);
+  assert.match(before.troubles, /certificate expires at/);
 
   const renewed = authority.issue();
   copyFileSync(renewed.certFile, live.certFile);

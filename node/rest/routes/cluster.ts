@@ -51,7 +51,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       tags: ['cluster'],
       summary: 'Back up the cluster',
       description:
-        'All tables as they are now and the files that they name, for `fsched restore`. Secrets are sealed in it, everything else can be read. An answer that breaks off is no backup.',
+        "A snapshot of the cluster state and the files it refers to, for `fsched restore`. Only secrets are encrypted. A truncated response is not a valid backup.",
       response: {
         200: RawBody('application/octet-stream', 'The backup.', 'fsched backup 1\n'),
         ...masterErrors(),
@@ -73,7 +73,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
     schema: {
       operationId: 'transferMaster',
       tags: ['cluster'],
-      summary: 'Have the master hand over to another voter',
+      summary: "Transfer leadership to another voter",
       body: HandoverBody,
       response: { 202: Handover, ...masterErrors(404, 409) },
     },
@@ -95,7 +95,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       tags: ['cluster'],
       summary: 'Invite a node into the cluster',
       description:
-        'Whatever else than a node with the same join token is at the address, or nothing, gets one answer: 500.',
+        "Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there.",
       body: WorkerBody,
       response: {
         200: MessageBody('The node is a member now.', ADDED),
@@ -130,7 +130,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'listWorkerInformation',
       tags: ['cluster'],
-      summary: 'System information of the workers by id',
+      summary: "Get the system information of each worker",
       response: { 200: WorkerMap, ...masterErrors() },
     },
     handler: async (request) => presentWorkerMap(backend.cluster().members, reachOf(request).within),
@@ -167,7 +167,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'drainWorker',
       tags: ['cluster'],
-      summary: 'Give a member no new runs, or again some',
+      summary: "Drain or undrain a member",
       params: WorkerParams,
       body: DrainBody,
       response: { 200: Drained, ...masterErrors(404) },
@@ -189,7 +189,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'setLogLevel',
       tags: ['cluster'],
-      summary: 'Have a member write more or less into its log',
+      summary: "Set a member's log level",
       params: WorkerParams,
       body: LogLevelBody,
       response: { 200: ChangedLogLevel, ...masterErrors(400, 404, 413, 415) },

@@ -28,9 +28,9 @@ export function eventRoutes(app: App, context: RouteContext): void {
     schema: {
       operationId: 'followEvents',
       tags: ['cluster'],
-      summary: 'Follow what happens',
+      summary: "Stream cluster events",
       description:
-        'Every node tells the same events with the same ids, also while there is no master. A stream that broke goes on at any node after the id in the header Last-Event-ID, or in `after`; browsers send the header by themselves, so it counts more. A node that has not come so far yet waits; one that no longer has all of them tells `events-missed` first. One that was removed from the cluster tells `events-ended`, and ends the stream.',
+        "Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream.",
       querystring: EventQuery,
       response: { 200: EventStream, ...localErrors(503) },
     },
@@ -71,5 +71,5 @@ function lastEventId({ headers }: FastifyRequest): number | null {
   const id = headers['last-event-id'];
   if (id === undefined || id === '') return null;
   if (typeof id === 'string' && /^\d{1,15}$/.test(id)) return Number(id);
-  throw new ApiError('BAD_REQUEST', 'Last-Event-ID must be the id of an event: a whole number');
+  throw new ApiError('BAD_REQUEST', "Last-Event-ID must be an event id (a whole number)");
 }

@@ -42,7 +42,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'getModel',
       tags,
       summary: 'Show the predictor in use',
-      description: 'Its version and scores, the versions that can be selected, and which node holds which.',
+      description: "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
       response: { 200: Model, ...masterErrors() },
     },
     handler: async () => presentModel(backend.predictor()),
@@ -58,13 +58,13 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'selectModel',
       tags,
-      summary: 'Go back or forth to a version of the model',
+      summary: "Select a model version",
       body: SelectBody,
       response: { 200: Selected, ...masterErrors(404) },
     },
     handler: async ({ body: { version } }) => {
       unwrap(await backend.selectModel(version));
-      return { message: `version ${version} is the current one; the nodes load it now`, current: version };
+      return { message: `version ${version} is now current; the nodes are loading it`, current: version };
     },
   });
 
@@ -75,14 +75,14 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'trainModel',
       tags,
-      summary: 'Train the model on what was measured',
+      summary: "Train the model on the cluster's measurements",
       description:
-        'Answers when the training has begun. What comes of it replaces the current version only if it is better on tasks that were held out.',
+        "Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.",
       response: { 202: TrainingBegun, ...masterErrors(409) },
     },
     handler: async (_request, reply) => {
       const { tasks, points } = unwrap(await backend.trainModel());
-      const message = `training on ${points} points of ${tasks} tasks has begun; GET /predictor/model tells what comes of it`;
+      const message = `training started on ${points} points of ${tasks} tasks; see GET /predictor/model for the result`;
       return reply.code(202).send({ message, tasks, points });
     },
   });
@@ -96,7 +96,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       tags,
       summary: 'Explain how many ways a run would get',
       description:
-        'The measured points, the predicted curve with its band, and the choice; with format=svg as a picture (image/svg+xml).',
+        "Returns the measured points, the predicted curve with its uncertainty band, and the chosen ways. format=svg returns a chart (image/svg+xml).",
       querystring: ExplainQuery,
       response: { 200: ExplanationAnswer, ...masterErrors(404) },
     },

@@ -53,9 +53,9 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getHealth',
       tags: ['node'],
-      summary: "This node's own health",
+      summary: "Get this node's health",
       description:
-        'Always answers 200 while the node is up, with or without a master. Strangers are told the `status` only.',
+        "Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.",
       response: { 200: HealthAnswer, ...localErrors() },
     },
     handler: async ({ principal }) =>
@@ -69,8 +69,8 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getLiveness',
       tags: ['node'],
-      summary: 'Whether this node answers',
-      description: 'Whatever its state is: only a node that does not answer is helped by a restart.',
+      summary: "Liveness probe",
+      description: "Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.",
       response: { 200: ProbeAnswer, ...localErrors() },
     },
     handler: async () => ({ status: 'ok' }) as const,
@@ -83,9 +83,9 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getReadiness',
       tags: ['node'],
-      summary: 'Whether requests should be sent to this node',
+      summary: "Readiness probe",
       description:
-        'It serves, knows a master, and is neither drained nor being stopped. While a master is elected it waits for the next one for a moment, as all requests do.',
+        "Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.",
       response: { 200: ProbeAnswer, ...localErrors(503) },
     },
     handler: async (_request, reply) => {
@@ -104,7 +104,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getCaller',
       tags: ['access'],
-      summary: 'Who asks, and what it may do',
+      summary: "Get the caller's identity and permissions",
       response: { 200: Caller, ...localErrors() },
     },
     handler: async ({ principal }) => {
@@ -120,7 +120,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getMetrics',
       tags: ['node'],
-      summary: "This node's metrics for Prometheus",
+      summary: "Get this node's Prometheus metrics",
       response: {
         200: RawBody('text/plain', 'Prometheus text format.', 'fsched_is_master 1\n'),
         ...localErrors(),
@@ -137,7 +137,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getOpenApi',
       tags: ['node'],
-      summary: 'This document',
+      summary: "Get this OpenAPI document",
       response: {
         200: Type.Object(
           { openapi: Type.String() },

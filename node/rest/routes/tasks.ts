@@ -42,7 +42,7 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
         tags: ['tasks'],
         summary: 'Upload a task',
         description:
-          'Streams a task file to the cluster. Answers once a majority of the voters has it on disk.',
+          "Streams a task file to the cluster. Responds once a quorum has it on disk.",
         consumes: ['multipart/form-data'],
         body: UploadForm,
         response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
@@ -127,9 +127,9 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
     schema: {
       operationId: 'limitTask',
       tags: ['tasks'],
-      summary: 'Say how many runs of a function there may be at a time',
+      summary: "Set a function's concurrency limit",
       description:
-        'In the whole cluster, of all versions together, and of those that are uploaded later. Runs beyond that wait, and hold up no others; those that run go on.',
+        "The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.",
       params: TaskParams,
       body: LimitsBody,
       response: { 200: TaskAnswer, ...masterErrors(404, 409) },
@@ -158,7 +158,7 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       tags: ['tasks'],
       summary: 'Delete a task',
       description:
-        'Its profiles and run times go with it, its file from all disks within two hours. Its runs that are over stay listed. The function name stands for the newest task that is left with it.',
+        "Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. The function name then resolves to the newest remaining version.",
       params: TaskParams,
       querystring: DeleteTaskQuery,
       response: { 200: DeletedTask, ...masterErrors(404, 409) },

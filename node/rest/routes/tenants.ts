@@ -27,7 +27,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'listTenants',
       tags,
-      summary: 'List the tenants, with what they may have and have',
+      summary: "List tenants with their quotas and usage",
       response: { 200: TenantList, ...masterErrors() },
     },
     handler: async (request) => {
@@ -44,7 +44,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'putTenant',
       tags,
-      summary: 'Make a tenant, or say anew what it may have',
+      summary: "Create a tenant or replace its settings",
       params: TenantParams,
       body: TenantBody,
       response: { 200: TenantAnswer, ...masterErrors(404, 409) },
@@ -70,16 +70,16 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'deleteTenant',
       tags,
-      summary: 'Delete a tenant that has nothing any more',
+      summary: "Delete an empty tenant",
       params: TenantParams,
       response: {
-        200: MessageBody('It is gone.', 'acme is no tenant any more'),
+        200: MessageBody("The tenant was deleted.", "tenant acme deleted"),
         ...masterErrors(404, 409),
       },
     },
     handler: async ({ params }) => {
       unwrap(await backend.deleteTenant(params.name));
-      return { message: `${params.name} is no tenant any more` };
+      return { message: `tenant ${params.name} deleted` };
     },
   });
 }

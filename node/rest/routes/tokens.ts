@@ -52,8 +52,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'createToken',
       tags,
-      summary: 'Make a token',
-      description: 'Not to be repeated: who lost the answer makes another one, and revokes this one.',
+      summary: "Create a token",
+      description: "Not idempotent. If the response is lost, revoke the token and create another.",
       body: TokenBody,
       response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     },
@@ -70,9 +70,9 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'rotateToken',
       tags,
-      summary: 'Put another token in the place of one',
+      summary: "Rotate a token",
       description:
-        'It has the same properties and holds as long from now on; the old one is revoked at once.',
+        "Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.",
       params: TokenParams,
       response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     },
@@ -90,7 +90,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'revokeToken',
       tags,
       summary: 'Revoke a token',
-      description: 'No node takes it any more as soon as this is answered.',
+      description: "Nodes reject the token once this request returns.",
       params: TokenParams,
       response: { 200: TokenAnswer, ...masterErrors(404) },
     },
@@ -104,15 +104,15 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'getAuditTrail',
       tags,
-      summary: 'Who did what',
+      summary: "Get the audit log",
       description:
-        'What was done that needs the scope operate or admin; each is recorded before it is done. The latest 10000 are kept.',
+        "Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.",
       querystring: AuditQuery,
       response: { 200: AuditTrail, ...masterErrors() },
     },
     handler: async ({ query }) => {
       const sinceMs = query.since === undefined ? null : Date.parse(query.since);
-      if (Number.isNaN(sinceMs)) throw new ApiError('BAD_REQUEST', '"since" is no time that there is');
+      if (Number.isNaN(sinceMs)) throw new ApiError('BAD_REQUEST', "\"since\" is not a valid time: use a time such as 2025-01-31T12:00:00Z");
       return presentAudit(backend.auditTrail(sinceMs), query);
     },
   });
@@ -123,7 +123,7 @@ function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>
     (key) => body[key] !== undefined,
   );
   if (foreign !== undefined)
-    throw new ApiError('BAD_REQUEST', `"${foreign}" is not for tokens of the kind ${kind}: leave it out`);
+    throw new ApiError('BAD_REQUEST', `"${foreign}" does not apply to ${kind} tokens: omit it`);
   const seconds = ttl === undefined ? DEFAULT_TTL[kind] : ttl;
   const common = { name: body.name ?? 'unnamed', ttlMs: seconds === null ? null : seconds * 1000 };
   if (kind === 'api') {

@@ -17,14 +17,14 @@ export const PageQuery = {
       minimum: 1,
       maximum: MOST,
       default: USUAL,
-      description: `At most this many; ${USUAL} when absent.`,
+      description: `Page size. Default: ${USUAL}.`,
     }),
   ),
   cursor: Type.Optional(
     Type.String({
       pattern: '^[0-9]{1,15}[.].{1,128}$',
-      description: 'Go on where another page ended, whose `next` this is.',
-      'x-expected': 'the "next" of another page',
+      description: "The `next` value of the previous page.",
+      'x-expected': "the \"next\" value of the previous page",
     }),
   ),
 };
@@ -39,8 +39,8 @@ export const OptionalPageQuery = {
 
 /** What each page has beside its items. */
 export const pageProperties = {
-  total: Type.Integer({ description: 'How many there are on all pages.' }),
-  next: nullable(Type.String({ description: '`cursor` of the next page; null: this is the last.' })),
+  total: Type.Integer({ description: "Total number of entries across all pages." }),
+  next: nullable(Type.String({ description: "`cursor` of the next page; null on the last page." })),
 };
 
 interface Asked {

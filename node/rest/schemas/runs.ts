@@ -34,36 +34,36 @@ const { pid, cpus } = jsonProperties(RunResult.properties);
 const Bytes = (stream: string) =>
   nullable(
     Type.String({
-      description: `The bytes of ${stream} where they are not UTF-8, so that "${stream}" has U+FFFD in their place; else null.`,
+      description: `The exact bytes of ${stream} if it is not valid UTF-8, in which case "${stream}" contains U+FFFD. Otherwise null.`,
     }),
   );
 
 /** The seed's fields first, under its names (`cos`: class of service, our ways); then what we add. */
 export const Result = named('Result', {
   id: Type.String({ description: 'Id of the run.' }),
-  cos: Type.Integer({ description: 'Ways of last-level cache that it was granted; the same as `ways`.' }),
+  cos: Type.Integer({ description: "Last-level cache ways allocated to the run; the same as `ways`." }),
   command: Type.String(),
   input_size: Type.Integer(),
   pid,
   stdout: Type.String(),
   stderr: Type.String(),
   exit_status: nullable(
-    Type.Integer({ description: '128 + number of the signal that ended it; 127: could not be started.' }),
+    Type.Integer({ description: "Exit code of the program: 128 + N if signal N killed it, 127 if it could not start." }),
   ),
-  timestamp: nullable({ ...Timestamp, description: 'When the program began.' }),
+  timestamp: nullable({ ...Timestamp, description: "When the program started." }),
   execution_time: Type.Object({ secs: Type.Integer(), nanos: Type.Integer() }),
   warm: nullable(
     Type.Boolean({
-      description: 'Whether its process stood ready before; null where its node did not tell.',
+      description: "Whether the run used a pre-started process. Null if the node did not report it.",
     }),
   ),
   prepared_at: nullable({
     ...Timestamp,
-    description: 'When its directory, file, user and ways stood ready; null where its node did not tell.',
+    description: "When the run's directory, file, user and ways were ready. Null if the node did not report it.",
   }),
   ended_at: nullable({
     ...Timestamp,
-    description: 'When the program itself was over; null: it never began.',
+    description: "When the program exited. Null if it never started.",
   }),
   usage: jsonOf(nullable(ProgramUsage)),
   node: nullable(Type.String()),
@@ -73,12 +73,12 @@ export const Result = named('Result', {
   enforcement_reason: nullable(Type.String()),
   cache_use: jsonOf(nullable(CacheUse)),
   bandwidth_percent: nullable(
-    Type.Integer({ description: 'Limit of its memory bandwidth; null: it had none of its own.' }),
+    Type.Integer({ description: "Memory bandwidth limit of the run. Null if it had no individual limit." }),
   ),
   usual_ways: nullable(
     Type.Integer({
       description:
-        'Ways that it had for nearly all of its time, where free ones were lent to it besides; 0: they came and went too often; null: it had `ways` all the time.',
+        "Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often; null if it always had `ways`.",
     }),
   ),
   isolation: jsonOf(nullable(Isolation)),
@@ -157,14 +157,14 @@ const { taskId, purpose, mode, command, inputSize, measure, createdAtMs } = RunS
 
 const RunSummary = named('Run', {
   run_id: jsonOf(RunId),
-  function_name: nullable(Type.String({ description: 'Null: the function was deleted.' })),
+  function_name: nullable(Type.String({ description: "Function name. Null if the function was deleted." })),
   ...jsonProperties({ taskId, purpose, mode, command, inputSize, measure, createdAtMs }),
   choice,
   state: jsonOf(RunState),
   time_limit_seconds: Type.Number(),
   node: nullable(Type.String()),
   domain: nullable(Type.Integer()),
-  ways: Type.Integer({ description: 'Ways granted; before its placement the ways wanted.' }),
+  ways: Type.Integer({ description: "Ways allocated to the run, or the ways requested if it is not placed yet." }),
   measurement: nullable(
     Type.Object(
       {
@@ -174,18 +174,18 @@ const RunSummary = named('Run', {
         l1_misses: nullable(Type.Integer()),
         ll_misses: nullable(Type.Integer()),
       },
-      { description: 'What the profiler read; counts are those of a simulation.' },
+      { description: "The profiler's measurement. Counts are simulated." },
     ),
   ),
-  secrets: { ...SecretNames, description: "Names of its own secrets, beside the task's." },
+  secrets: { ...SecretNames, description: "Names of the run's secrets, in addition to the task's." },
   tenant: TenantName,
   ...shownOptionFields,
-  retried: Type.Integer({ description: 'Attempts whose program failed and was tried again.' }),
+  retried: Type.Integer({ description: "Number of retries after the program failed." }),
   attempts: Type.Integer(),
-  assigned_at: nullable({ ...Timestamp, description: 'When its latest attempt was given a place.' }),
+  assigned_at: nullable({ ...Timestamp, description: "When the latest attempt was placed on a node." }),
   started_at: nullable(Timestamp),
   finished_at: nullable(Timestamp),
-  error: nullable(Type.String({ description: 'What went wrong and what to do.' })),
+  error: nullable(Type.String({ description: "The cause of the failure and its remedy." })),
 });
 export type RunSummaryJson = Static<typeof RunSummary>;
 
@@ -219,37 +219,37 @@ const summaryExample: RunSummaryJson = {
 
 const Race = Type.Object(
   {
-    run_id: Type.String({ description: 'Of the second attempt, which has a record of its own.' }),
-    node: Type.String({ description: 'Of the second attempt.' }),
-    after_seconds: Type.Number({ description: 'For so long the first attempt had had its place.' }),
-    expected_seconds: Type.Number({ description: 'Such runs take so long.' }),
+    run_id: Type.String({ description: "Run id of the speculative attempt, which has its own record." }),
+    node: Type.String({ description: "Node of the speculative attempt." }),
+    after_seconds: Type.Number({ description: "Seconds from the placement of the first attempt to the speculative attempt." }),
+    expected_seconds: Type.Number({ description: "Expected duration of the run, in seconds." }),
     state: {
       ...jsonOf(RunState),
       description:
-        'Of the second attempt: `succeeded` when the result is its own, `running` while it may be.',
+        "State of the speculative attempt; `succeeded` if it produced the result.",
     },
     beaten_node: nullable(
-      Type.String({ description: 'Of the first attempt, once the second has given the result; else null.' }),
+      Type.String({ description: "Node of the first attempt if the speculative attempt won, else null." }),
     ),
   },
   {
-    description: 'The second attempt that it got because it took much longer than was expected; null: none.',
+    description: "The speculative attempt started because the run was much slower than expected. Null if there was none.",
   },
 );
 
 const Receipt = Type.Object(
   {
     alone_seconds: Type.Number({
-      description: 'What its program would have taken alone with the whole cache.',
+      description: "Estimated duration if the program had run alone with the whole cache.",
     }),
-    alone_least_seconds: Type.Number({ description: 'The lower end of the band from 5 to 95 %.' }),
-    alone_most_seconds: Type.Number({ description: 'Its upper end.' }),
-    sharing_cost_seconds: Type.Number({ description: 'What it took beyond `alone_seconds`.' }),
-    basis: Type.String({ description: 'How much cache it had.' }),
+    alone_least_seconds: Type.Number({ description: "5th percentile of the `alone_seconds` estimate." }),
+    alone_most_seconds: Type.Number({ description: "95th percentile of the `alone_seconds` estimate." }),
+    sharing_cost_seconds: Type.Number({ description: "Time that the run took beyond `alone_seconds`." }),
+    basis: Type.String({ description: "How much cache the run had." }),
   },
   {
     description:
-      'What the lack of cache cost it, by what is known of its function now. Null: it has not succeeded, or too little is known; a benchmark helps, also afterwards.',
+      "Estimated slowdown from limited cache, based on the function's current profiles. Null if the run has not succeeded or there is too little data; a later benchmark can supply it.",
   },
 );
 
@@ -259,58 +259,58 @@ export const RunDetail = Type.Object(
     waits: nullable(
       Type.Object(
         {
-          ahead: Type.Integer({ description: 'Runs of its tenant that come before it.' }),
+          ahead: Type.Integer({ description: "Number of the tenant's runs ahead in the queue." }),
           why: Type.String(),
           turn_in_seconds: nullable(
             Type.Number({
               description:
-                'Until its turn, if runs of its tenant go on starting as they did; null: nobody can say.',
+                "Estimated seconds until the run starts, at the tenant's recent start rate. Null if unknown.",
             }),
           ),
         },
-        { description: 'What it waits for; null: for nothing, or the asked node can not tell.' },
+        { description: "Why the run is waiting. Null if it is not waiting, or this node does not know." },
       ),
     ),
     ways_reason: nullable(
       Type.String({
         description:
-          'Why it has so many ways, and what it would have had alone; null for benchmarks, which name theirs.',
+          "Why the run has this number of ways, and how many it would get alone. Null for benchmarks.",
       }),
     ),
     node_reason: nullable(
       Type.String({
         description:
-          'Why it got its node, and what up to six others lacked; null: it has none yet, or some member was of an older version.',
+          "Why the node was chosen, and why up to six others were not. Null before placement, or if a member ran an older version.",
       }),
     ),
     receipt: nullable(Receipt),
     race: nullable(Race),
     rival_of: nullable(
-      Type.String({ description: 'Id of the run at which this is a second attempt; null: it is none.' }),
+      Type.String({ description: "For a speculative attempt, the id of the original run. Otherwise null." }),
     ),
     earlier_attempts: Type.Optional(
       Type.Array(AttemptJson, {
-        description: 'Attempts after which it was queued again, oldest first. Absent if there are none.',
+        description: "Attempts after which the run was requeued, oldest first. Absent if there are none.",
       }),
     ),
     result: nullable(Result),
   },
   {
     title: 'RunDetail',
-    description: 'The run; its result once it has ended.',
+    description: "The run, with its result once it has finished.",
     examples: [
       {
         ...summaryExample,
         waits: null,
         ways_reason:
           '3 ways keep it within 5 % of its time with the whole cache; 1 more was free and helps it',
-        node_reason: 'alpha had room for it; beta had too few ways free',
+        node_reason: "alpha had capacity; beta had too few free ways",
         receipt: {
           alone_seconds: 0.014,
           alone_least_seconds: 0.012,
           alone_most_seconds: 0.015,
           sharing_cost_seconds: 0.001,
-          basis: 'nothing held it to its ways, and it shared the cache with 1 other run on average',
+          basis: "its ways were not enforced, and it shared the cache with 1 other run on average",
         },
         race: null,
         rival_of: null,
@@ -362,10 +362,10 @@ export const RunParams = Type.Object({ run_id: RunId });
 
 export const OutputQuery = Type.Object({
   stream: Type.Optional(
-    Type.Enum(['stdout', 'stderr'], { description: 'stdout when absent.', 'x-expected': 'stdout or stderr' }),
+    Type.Enum(['stdout', 'stderr'], { description: "Output stream. Default: stdout.", 'x-expected': 'stdout or stderr' }),
   ),
   follow: Type.Optional(
-    Type.Boolean({ description: 'Go on until the run is over.', 'x-expected': 'true or false' }),
+    Type.Boolean({ description: "Stream the output until the run finishes.", 'x-expected': 'true or false' }),
   ),
 });
 

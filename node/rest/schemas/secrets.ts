@@ -17,13 +17,13 @@ export const MAX_SECRETS_JSON_BYTES = 2 * MAX_SECRETS_BYTES;
 export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',
   additionalProperties: { type: 'string' },
-  description: `Secrets by their names, in base64: files that only the program can read, in the directory that FSCHED_SECRETS_DIR names. Kept encrypted, and never shown again. At most ${MAX_SECRETS}, of ${MAX_SECRET_BYTES / 1024} KiB each and ${MAX_SECRETS_BYTES / 1024} KiB together.`,
-  'x-expected': 'an object of names and base64 texts',
+  description: `Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: ${MAX_SECRETS} secrets, ${MAX_SECRET_BYTES / 1024} KiB each, ${MAX_SECRETS_BYTES / 1024} KiB in total.`,
+  'x-expected': "an object that maps names to base64 strings",
   examples: [{ DB_PASSWORD: 'aHVudGVyMg==' }],
 });
 
 /** Names only: nobody is shown more. */
-export const SecretNames = Type.Array(Type.String(), { description: 'Names of its secrets.' });
+export const SecretNames = Type.Array(Type.String(), { description: "Secret names." });
 export const namesOf = (secrets: readonly { readonly name: string }[]): string[] =>
   secrets.map(({ name }) => name);
 
@@ -33,14 +33,14 @@ export function toSecrets(field: Readonly<Record<string, string>> | undefined): 
   if (given.length > MAX_SECRETS)
     throw new ApiError(
       'BAD_REQUEST',
-      `"secrets" has ${given.length} secrets: at most ${MAX_SECRETS} are taken`,
+      `"secrets" has ${given.length} secrets: the limit is ${MAX_SECRETS}`,
     );
   const secrets = given.map(([name, text]) => ({ name: checkName(name), value: decode(name, text) }));
   const bytes = secrets.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes > MAX_SECRETS_BYTES) {
     throw new ApiError(
       'TOO_LARGE',
-      `the secrets have ${bytes} bytes together: at most ${MAX_SECRETS_BYTES} are taken`,
+      `the secrets total ${bytes} bytes: the limit is ${MAX_SECRETS_BYTES}`,
     );
   }
   return secrets.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -57,7 +57,7 @@ export function parseSecrets(text: string): Secret[] {
   if (isValid(SecretsField, field)) return toSecrets(field);
   throw new ApiError(
     'BAD_REQUEST',
-    'the form field "secrets" must be JSON: an object of names and base64 texts',
+    "the form field \"secrets\" must be JSON: an object that maps names to base64 strings",
   );
 }
 
@@ -65,7 +65,7 @@ function checkName(name: string): string {
   const isName: boolean = isValid(SecretName, name);
   if (isName) return name;
   const shown = JSON.stringify(name.slice(0, 64));
-  throw new ApiError('BAD_REQUEST', `${shown} is no name of a secret: write ${SECRET_NAME_RULE}`);
+  throw new ApiError('BAD_REQUEST', `${shown} is not a valid secret name: use ${SECRET_NAME_RULE}`);
 }
 
 function decode(name: string, text: string): Uint8Array {
@@ -74,7 +74,7 @@ function decode(name: string, text: string): Uint8Array {
     throw new ApiError('TOO_LARGE', `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes`);
   const value = Buffer.from(text, 'base64');
   if (value.toString('base64') !== text)
-    throw new ApiError('BAD_REQUEST', `the secret ${name} must be in base64, with its padding`);
+    throw new ApiError('BAD_REQUEST', `the secret ${name} must be in base64, with padding`);
   if (value.length > MAX_SECRET_BYTES)
     throw new ApiError('TOO_LARGE', `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes`);
   return Uint8Array.from(value);

@@ -26,7 +26,7 @@ export const TaskIdBody = Type.Object(
 
 export const UploadForm = Type.Object(
   {
-    file: Type.String({ format: 'binary', description: 'The program. Its name may not contain a path.' }),
+    file: Type.String({ format: 'binary', description: "The program. Its name must not contain a path." }),
     name: Type.Optional(
       Type.String({
         minLength: 1,
@@ -36,13 +36,13 @@ export const UploadForm = Type.Object(
     ),
     command: Type.Optional(
       Type.String({
-        description: "How POST /submit starts it; default: by the file's extension or #! line.",
+        description: "Command that POST /submit starts the file with. Default: chosen by its extension or #! line.",
       }),
     ),
     entry: Type.Optional(
       Type.String({
         description:
-          'For an archive (.tar, .tar.gz, .tgz, .zip): the path of the file in it that is started. Each run finds what is in the archive in its working directory.',
+          "For an archive (.tar, .tar.gz, .tgz, .zip): the path of the program to start. The archive's contents appear in each run's working directory.",
       }),
     ),
     environment: Type.Optional(VariablesField),
@@ -52,7 +52,7 @@ export const UploadForm = Type.Object(
         minimum: 0,
         maximum: MAX_WARM,
         description:
-          'So many interpreters, with all that the file imports, stand ready for its next runs on each node that ran it lately; for python3 and node. Default: 0.',
+          "Pre-warmed python3 or node interpreters, with the file's imports loaded, on each node that recently ran the task. Default: 0.",
       }),
     ),
     max_running: Type.Optional(MaxRunning),
@@ -81,16 +81,16 @@ const { id, ...taskProperties } = jsonProperties(shownProperties);
 const Task = named('Task', {
   task_id: id,
   ...taskProperties,
-  entry: nullable(Type.String({ description: 'What is started of an archive; null: it is none.' })),
+  entry: nullable(Type.String({ description: "Path of the program in the archive. Null if the task is not an archive." })),
   environment: VariablesField,
   secrets: SecretNames,
-  warm: Type.Integer({ description: 'So many processes stand ready on each node that ran it lately.' }),
+  warm: Type.Integer({ description: "Pre-warmed processes on each node that recently ran the task." }),
   max_running: MostRunning,
   ...NeedsShown,
   ...FunctionFields.properties,
   version: Type.Integer({
     description:
-      'Its number among the uploads with this name: NAME@VERSION stands for it as a function name.',
+      "Version of the function, as used in NAME@VERSION.",
   }),
 });
 export type TaskJson = Static<typeof Task>;
@@ -139,7 +139,7 @@ const ProfileBody = named('Profile', {
   points: Type.Array(
     Type.Object({
       ...jsonProperties(points.items.properties),
-      bandwidth_bytes_per_second: nullable(amount({ description: 'To and from memory; null: not known.' })),
+      bandwidth_bytes_per_second: nullable(amount({ description: "Memory bandwidth. Null if unknown." })),
       mean_seconds: nullable(amount()),
       spread_seconds: nullable(amount({ description: 'Standard deviation of the samples.' })),
     }),
@@ -210,7 +210,7 @@ export const TaskDetail = Type.Object(
   { ...Task.properties, profiles: Type.Array(ProfileBody), drift: Drift },
   {
     title: 'TaskDetail',
-    description: 'The task and what was measured of it.',
+    description: "The task and its profiles.",
     examples: [
       {
         ...taskExample,
@@ -259,15 +259,15 @@ export const FunctionParams = Type.Object({
 
 export const LimitsBody = Type.Object(
   { max_running: MostRunning },
-  { title: 'TaskLimits', description: 'Null: as many as there is room for.', examples: [{ max_running: 3 }] },
+  { title: 'TaskLimits', description: "The concurrency limit. Null removes it.", examples: [{ max_running: 3 }] },
 );
 
-export const TaskAnswer = { ...Task, description: 'The task as it is now.', examples: [taskExample] };
+export const TaskAnswer = { ...Task, description: "The updated task.", examples: [taskExample] };
 
 export const DeleteTaskQuery = Type.Object({
   force: Type.Optional(
     Type.Boolean({
-      description: 'Cancel its runs that wait or run; without it they keep the task.',
+      description: "Cancel the task's unfinished runs. Without this, they block the deletion.",
       'x-expected': 'true or false',
     }),
   ),
@@ -277,11 +277,11 @@ export const DeletedTask = Type.Object(
   {
     task_id: Type.String(),
     name: Type.String(),
-    cancelled_runs: Type.Array(Type.String(), { description: 'Ids of the runs that were cancelled for it.' }),
+    cancelled_runs: Type.Array(Type.String(), { description: "Ids of the runs that the deletion cancelled." }),
   },
   {
     title: 'DeletedTask',
-    description: 'The task is no more.',
+    description: "The task was deleted.",
     examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
   },
 );

@@ -12,7 +12,7 @@ import { ApiError } from '../errors.ts';
 export const VariablesField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',
   additionalProperties: { type: 'string' },
-  description: `Variables that each run finds in its environment, shown to whoever may see the task. A name has ${VARIABLE_RULE}; ${MAX_VARIABLES_BYTES / 1024} KiB together.`,
+  description: `Environment variables of each run, visible to anyone who can read the task. A name has ${VARIABLE_RULE}. Limit: ${MAX_VARIABLES_BYTES / 1024} KiB in total.`,
   examples: [{ TZ: 'Europe/Berlin' }],
 });
 
@@ -26,7 +26,7 @@ export function parseVariables(text: string): readonly Variable[] {
     return variables.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   throw new ApiError(
     'BAD_REQUEST',
-    `the form field "environment" must be JSON, an object of names and texts, of at most ${MAX_VARIABLES_BYTES} bytes; a name has ${VARIABLE_RULE}`,
+    `the form field "environment" must be a JSON object with string values, of at most ${MAX_VARIABLES_BYTES} bytes; a name has ${VARIABLE_RULE}`,
   );
 }
 

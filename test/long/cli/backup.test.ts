@@ -68,7 +68,7 @@ test('what breaks off, or is no backup, leaves the old one and nothing else', as
     await using node = await nodeThat(ends, bytes);
     const { exitCode, stderr } = await bundle.run(['backup', file, '--api', node.url]);
     assert.equal(exitCode, 8, stderr);
-    assert.match(stderr, /^fsched: what came is no whole backup: see the log of the node, and try again\n$/);
+    assert.match(stderr, /^fsched: .*backup is incomplete.*\n$/);
     assert.equal(await readFile(file, 'utf8'), 'of yesterday');
     assert.deepEqual(await readdir(folder), ['cluster.backup']);
   }
@@ -103,5 +103,5 @@ test('a backup to standard output fails if a proxy ends it early without an erro
   await using node = await FakeNode.start({ 'POST /cluster/backup': [200, 'fsched backup 1\n'] });
   const { exitCode, stderr } = await bundle.run(['backup', '-', '--api', node.url]);
   assert.notEqual(exitCode, 0);
-  assert.match(stderr, /no whole backup/);
+  assert.match(stderr, /incomplete/);
 });

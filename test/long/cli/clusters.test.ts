@@ -29,7 +29,7 @@ test('a cluster that has a name is found by it, with what goes with it', () => {
 test('what is wrong with the file is said', () => {
   for (const entry of [{}, { api: 1 }, { api: 'http://x', token: 'secret' }, 'http://x', null]) {
     write(JSON.stringify({ prod: entry }));
-    assert.throws(() => knownCluster('prod', environment), /clusters\.json: write for prod something like/);
+    assert.throws(() => knownCluster('prod', environment), /clusters\.json: .*\bprod\b.*apiTokenFile/);
   }
   write('{');
   assert.throws(() => knownCluster('prod', environment), /clusters\.json can't be read/);

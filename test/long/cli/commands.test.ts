@@ -47,13 +47,13 @@ test('what is no text is passed on names what is gone, and cancels runs only whe
     'GET /tasks': tasks,
     [`DELETE ${path}`]: answer([]),
   });
-  assert.equal(plain.stdout, `task ${task.task_id} (sort) is deleted\n`);
+  assert.equal(plain.stdout, `task ${task.task_id} (sort) deleted\n`);
   assert.equal(plain.seen.at(-1)?.request, `DELETE ${path}`);
   const forced = await fsched(['task', 'delete', 'sort', '--force'], {
     'GET /tasks': tasks,
     [`DELETE ${path}`]: answer(['r1', 'r2']),
   });
-  assert.match(forced.stdout, /is deleted\nruns cancelled for it: 2\n$/);
+  assert.match(forced.stdout, /deleted\nruns cancelled: 2\n$/);
   assert.equal(forced.seen.at(-1)?.request, `DELETE ${path}?force=true`);
   const refused = await fsched(['task', 'delete', 'sort'], {
     'GET /tasks': tasks,
@@ -73,7 +73,7 @@ test('a function is given so many runs at a time, or none such limit', async () 
   const limited = await limit('3', 3);
   assert.equal(limited.stdout, `${task.name}: 3 runs at a time\n`);
   assert.equal(limited.seen.at(-1)?.body, '{"max_running":3}');
-  assert.equal((await limit('none', null)).stdout, `${task.name}: as many runs as there is room for\n`);
+  assert.equal((await limit('none', null)).stdout, `${task.name}: no concurrency limit\n`);
   const refused = await limit('0', null);
   assert.deepEqual([refused.exitCode, refused.seen.length], [2, 0]);
   assert.match(refused.stderr, /runs must be a whole number from 1 to 1000000, or none/);
@@ -173,9 +173,9 @@ describe('other commands', () => {
     assert.ok(sent instanceof File);
     assert.equal(sent.name, 'a "name" of ü.py');
     for (const [path, why] of [
-      [join(folder, 'none'), /^fsched: the file can't be read: ENOENT: .*none'\n$/],
-      [folder, /is no file: give the path of one regular file\n$/],
-      [fifo, /is no file: give the path of one regular file\n$/],
+      [join(folder, 'none'), /^fsched: .*: ENOENT: .*none'\n$/],
+      [folder, /regular file\n$/],
+      [fifo, /regular file\n$/],
     ] as const) {
       const refused = await fsched(['task', 'upload', path], {});
       assert.deepEqual([refused.exitCode, refused.seen.length], [2, 0]);
@@ -377,7 +377,7 @@ describe('other commands', () => {
       '',
     ]);
     assert.equal(exitCode, 5);
-    assert.match(stderr, /it is asked until it answers.*\n.*answers again\n.*the token was revoked/);
+    assert.match(stderr, /reconnecting.*\n.*reconnected.*\n.*revoked/);
   });
 
   test('events end when their node was removed, and it is said where to go on', async () => {
@@ -389,7 +389,7 @@ describe('other commands', () => {
     });
     const { exitCode, stdout, stderr } = await bundle.run(['events', '--api', node.url]);
     assert.deepEqual([exitCode, stdout.trim()], [5, reason]);
-    assert.match(stderr, /tells no more events; go on at a member with --api URL --after 43/);
+    assert.match(stderr, /--api URL --after 43/);
   });
 
   test('an empty id names nothing, were there only one', async () => {
@@ -412,7 +412,7 @@ describe('other commands', () => {
     ]) {
       const { exitCode, stderr, seen } = await fsched([...command, ''], answers);
       assert.equal(exitCode, 2, stderr);
-      assert.match(stderr, /an empty id names none of the (runs|tasks|tokens|members)/);
+      assert.match(stderr, /empty.* (runs|tasks|tokens|members)/);
       assert.ok(seen.every(({ request }) => request.startsWith('GET ')));
     }
   });
@@ -472,7 +472,7 @@ describe('other commands', () => {
       [`POST /cluster/workers/${cluster.members[0]?.id}/drain`]: [200, { drained: true }],
     };
     const { stdout } = await fsched(['drain', 'alpha'], answers);
-    assert.match(stdout, /no master while it is stopped, for only 0 of 1 voters are left/);
+    assert.match(stdout, /quorum.* 0 of 1 voters/);
   });
 
   test('members transfer tells who leads in the end', async () => {
@@ -486,6 +486,6 @@ describe('other commands', () => {
     assert.deepEqual(JSON.parse(String(done.seen.at(-2)?.body)), { to: beta?.id });
     const vain = await fsched(['members', 'transfer'], answers(alpha?.id, 3));
     assert.equal(vain.exitCode, 7);
-    assert.match(vain.stderr, /beta did not take over, and alpha is master still/);
+    assert.match(vain.stderr, /beta did not take over, and alpha is still master/);
   });
 });

@@ -207,7 +207,7 @@ describe('a hostile server', () => {
       const url = `http://127.0.0.1:${(endless.address() as AddressInfo).port}`;
       const { exitCode, stderr } = await bundle.run(['runs', '--api', url]);
       assert.equal(exitCode, 3);
-      assert.match(stderr, /no fsched node/);
+      assert.match(stderr, /not an fsched node/);
     } finally {
       endless.closeAllConnections();
       endless.close();

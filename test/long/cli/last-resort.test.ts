@@ -14,7 +14,7 @@ for (const kind of ['rejection', 'exception']) {
     });
     assert.equal(status, EXIT.INTERNAL, stderr);
     const line = JSON.parse(stderr);
-    assert.match(line.msg, /the node ends: a mistake in fsched itself/);
+    assert.match(line.msg, /internal error/);
     assert.match(line.err.stack, /nobody thought of this[\s\S]*last-resort-host/);
   });
 }

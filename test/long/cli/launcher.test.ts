@@ -115,7 +115,7 @@ describe('launcher', () => {
       assert.equal(stdout, '');
       assert.match(
         stderr,
-        /^fsched: this is Node 20\.1\.0, Node 24 or newer is needed.*install Node 24.*\.\n$/,
+        /^fsched: .*Node 20\.1\.0.*install Node 24.*\.\n$/,
       );
       assert.equal(code, 70);
     });

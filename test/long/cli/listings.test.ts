@@ -117,11 +117,11 @@ describe('tables', () => {
       const { stdout } = await fsched(['runs', 'run123'], { 'GET /runs/run123': [200, answer] });
       return /^raced +(.*)$/m.exec(stdout.replaceAll(/\n +/g, ' '))?.[1] ?? '';
     };
-    const why = ', and 20.0 s are usual, so there was a second attempt on beta: it';
-    assert.equal(await tell({ state: 'cancelled' }), `it took 61.0 s${why} was ended, for it was not needed`);
-    assert.equal(await tell({ state: 'failed' }), `it took 61.0 s${why} came to nothing (fsched runs s1)`);
+    const why = " instead of the expected 20.0 s, so a speculative attempt started on beta: it";
+    assert.equal(await tell({ state: 'cancelled' }), `the run took 61.0 s${why} was cancelled as no longer needed`);
+    assert.equal(await tell({ state: 'failed' }), `the run took 61.0 s${why} failed (fsched runs s1)`);
     const won = await tell({ state: 'succeeded', beaten_node: 'alpha' });
-    assert.equal(won, `it took 61.0 s on alpha${why} succeeded first`);
+    assert.equal(won, `the run took 61.0 s on alpha${why} succeeded first`);
   });
 
   test('runs: tells why there, and what sharing cost', async () => {
@@ -129,7 +129,7 @@ describe('tables', () => {
     const receipt = { ...band, sharing_cost_seconds: 1, basis: 'it had 2 ways' };
     const answer = { ...run, node_reason: 'alpha had room for it', receipt };
     const { stdout } = await fsched(['runs', 'show', 'run123'], { 'GET /runs/run123': [200, answer] });
-    assert.match(stdout, /^why there +alpha had room for it$/m);
+    assert.match(stdout, /^node reason +alpha had room for it$/m);
     assert.match(stdout, /^alone +2.00 s \(1.50 s to 2.50 s\) with the whole cache$/m);
     assert.match(stdout, /^sharing cost +about 1.00 s of its 3.00 s for lack of cache: it had 2 ways$/m);
   });

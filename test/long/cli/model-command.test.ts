@@ -24,8 +24,8 @@ describe('model', () => {
     assert.equal(exitCode, 0);
     narrow(stdout);
     for (const fact of [
-      /^model +fsched, version 2\nwhat it is +A learned model\.\ngenerosity +-0\.1$/m,
-      /^current +version 2, held by 1 of 2 nodes$/m,
+      /^model +fsched, version 2\ndescription +A learned model\.\ngenerosity +-0\.1$/m,
+      /^current +version 2, .* 1 of 2 nodes$/m,
       /^training +running since 5 h, on 30 points of 4 tasks; last: version 2 was\n +accepted$/m,
       /^→ +2 +1 +0\.7 +0\.9 +96\.0 % +1\.10x +4 /m,
       /^Dropped.*\n.*\n +2 +0\.8 +0\.7 /m,
@@ -49,7 +49,7 @@ describe('model', () => {
     assert.match(stdout, /^known +2 points at 1000 by cachegrind; 1 point at 1000 by runs in held\n +ways$/m);
     assert.match(
       stdout,
-      /^a miss +costs 0\.3 times what was simulated, by 12 runs; aims at 91 % of the\n +slowdown allowed$/m,
+      /^miss cost +0\.3 times\D+12 runs\D+91 %/m,
     );
     assert.equal(
       seen.at(-1)?.request,
@@ -74,7 +74,7 @@ describe('model', () => {
       answers,
     );
     assert.equal(nowhere.exitCode, 2);
-    assert.match(nowhere.stderr, /--svg: the picture can't be written/);
+    assert.match(nowhere.stderr, /--svg: cannot write/);
   });
 
   test('tells a task that was never benchmarked without a drawing', async () => {

@@ -54,7 +54,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     const environment = { PATH: place, HOME: home };
     const { exitCode, stderr } = await bundle.run(['profile', '/bin/sh', script, '1'], environment);
     assert.deepEqual(
-      [exitCode, stderr.replace(/^fsched: this machine does not tell its cache.*\n/, '')],
+      [exitCode, stderr.replace(/^fsched: cannot detect .*--llc-geometry\n/, '')],
       [0, ''],
     );
   });
@@ -79,7 +79,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
       [['sh', join(folder, 'missing.sh'), '5'], 2, /missing\.sh can't be read/],
       [['no-such-program', script, '5'], 2, /no-such-program/],
       [['sh', script, 'many'], 2, /SIZE/],
-      [['sh', script, '5', '--svg', '/nowhere/at.svg'], 2, /can't be written/],
+      [['sh', script, '5', '--svg', '/nowhere/at.svg'], 2, /cannot be written/],
       [['sh', script, '5'], 1, /ended with 3 \(no such size\)/],
     ] as const) {
       const { exitCode, stderr } = await profile(...args);
@@ -147,7 +147,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
       [['echo', '--json'], 2, /put -- before/],
       [['--sizes', '1,000', '--', 'echo', '{size}'], 2, /commas separate sizes/],
       [['--sizes', '1,2', '--', 'echo'], 2, /needs \{size\}/],
-      [['-o', 'missing/report', '--', 'echo'], 2, /can't be written/],
+      [['-o', 'missing/report', '--', 'echo'], 2, /cannot be written/],
     ] as const) {
       const { status, stdout, stderr } = attached(args);
       assert.deepEqual([status, stdout], [code, ''], stderr);

@@ -38,7 +38,7 @@ describe('Ctrl-C while a run is waited for', () => {
     assert.equal(exitCode, 130);
     assert.match(
       stderr,
-      /interrupted; run run123 goes on: "fsched logs run123" follows it, "fsched cancel run123" ends it/,
+      /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/,
     );
   });
 
@@ -48,7 +48,7 @@ describe('Ctrl-C while a run is waited for', () => {
       const answers = { 'GET /tasks': tasks, [asked]: 'silence', 'GET /runs': runs } as const;
       const { exitCode, stderr } = await interrupted(['run', 'sort', '1000'], answers, asked);
       assert.equal(exitCode, 130);
-      assert.match(stderr, /the run goes on if the node had taken it: "fsched runs" lists it/);
+      assert.match(stderr, /interrupted; .*"fsched runs"/);
     }
   });
 });
@@ -89,7 +89,7 @@ describe('run', () => {
     for (const wrong of ['0.9', '101', 'x', '-1', '1e1']) {
       const refused = await fsched(['run', 'sort', '1', `--max-slowdown=${wrong}`], {});
       assert.equal(refused.exitCode, 2, wrong);
-      assert.match(refused.stderr, /^fsched: --max-slowdown: write a factor from 1 to 100/);
+      assert.match(refused.stderr, /^fsched: --max-slowdown: .* 1 to 100/);
     }
   });
 

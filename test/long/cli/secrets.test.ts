@@ -86,15 +86,15 @@ describe('--secret', () => {
     await writeFile(large, 'x'.repeat(64 * 1024 + 1));
     await using node = await FakeNode.start({ 'GET /tasks': TASKS });
     for (const [args, expected] of [
-      [['DB:hunter2'], /--secret: write NAME=FILE/],
+      [['DB:hunter2'], /--secret: .*NAME=FILE/],
       [['=hunter2'], /--secret: a name is a letter/],
       [['hunter2 x=y'], /--secret: a name is a letter/],
-      [['A=-', 'B=-'], /standard input holds one secret/],
-      [['A='], /--secret: write NAME=FILE/],
+      [['A=-', 'B=-'], /one secret .*standard input/],
+      [['A='], /--secret: .*NAME=FILE/],
       [[`A=${file}`, `A=${file}`], /A is given more than once/],
-      [[`A=${folder}/none`], /--secret A: its file can't be read: .*no such file/],
-      [[`A=${folder}`], /--secret A: its file can't be read: .*directory/],
-      [[`A=${large}`], /--secret A: its file can't be read: .*more than 65536 bytes/],
+      [[`A=${folder}/none`], /--secret A: .*no such file/],
+      [[`A=${folder}`], /--secret A: .*directory/],
+      [[`A=${large}`], /--secret A: .* 65536 bytes/],
     ] as const) {
       const flags = args.flatMap((arg) => ['--secret', arg]);
       const ended = await bundle.run(['submit', 'sort', ...flags, '--api', node.url]);
@@ -114,5 +114,5 @@ test('task show and runs tell the names of secrets', async () => {
     'GET /runs/run123': [200, { ...run, secrets: ['C'] }],
   });
   assert.match((await bundle.run(['task', 'show', 'sort', '--api', node.url])).stdout, /^secrets +A, B$/m);
-  assert.match((await bundle.run(['runs', 'run123', '--api', node.url])).stdout, /^own secrets +C$/m);
+  assert.match((await bundle.run(['runs', 'run123', '--api', node.url])).stdout, /^run secrets +C$/m);
 });

@@ -43,9 +43,9 @@ describe('the CLI by https', { skip: noCertificates }, () => {
   });
 
   for (const [what, wishes, trusting, sentence] of [
-    ['nobody trusted vouches for', {}, false, /nobody whom this machine trusts .*--ca-file FILE/],
+    ['nobody trusted vouches for', {}, false, /not trusted .*--ca-file FILE/],
     ['has expired', { days: -1 }, true, /has expired: renew it/],
-    ['is for another name', { names: 'DNS:other.example' }, true, /is for another name than 127\.0\.0\.1/],
+    ['is for another name', { names: 'DNS:other.example' }, true, /host name 127\.0\.0\.1/],
   ] as const) {
     test(`refuses a certificate that ${what}, in a sentence`, async () => {
       const { exitCode, stdout, stderr } = await ask(wishes, trusting ? ['--ca-file', authority.caFile] : []);
@@ -59,13 +59,13 @@ describe('the CLI by https', { skip: noCertificates }, () => {
     await using plain = await FakeNode.start({ 'GET /healthz': [200, health] });
     const { exitCode, stderr } = await bundle.run(['model', '--api', plain.url.replace('http', 'https')]);
     assert.equal(exitCode, 3);
-    assert.match(stderr, /is it http:\/\/ there\?/);
+    assert.match(stderr, /handshake .*http:\/\//);
   });
 
   test('refuses a file that holds no certificate', async () => {
     for (const [file, why] of [
-      ['/nowhere', /can't be read/],
-      ['/dev/null', /no certificate in PEM/],
+      ['/nowhere', /cannot read/],
+      ['/dev/null', /no PEM certificate/],
     ] as const) {
       const { exitCode, stderr } = await bundle.run(['model', '--ca-file', file]);
       assert.equal(exitCode, 2);

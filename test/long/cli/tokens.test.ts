@@ -114,7 +114,7 @@ describe('which token is shown', () => {
       FSCHED_DATA_DIR: data,
     });
     squatter.kill();
-    assert.match(stderr, /is not shown to what listens at 127\.0\.0\.1:\d+: it runs as user 54321/);
+    assert.match(stderr, /not sending .* 127\.0\.0\.1:\d+: .*user 54321/);
     assert.match(heard, /GET \/cluster/);
     assert.doesNotMatch(heard, /of-the-node|authorization/i);
   });
@@ -138,7 +138,7 @@ describe('fsched token', () => {
   test('prints the token alone, and all else elsewhere', async () => {
     const { stdout, stderr, seen } = await fsched(['token', 'create', '--name', 'ci'], MADE);
     assert.equal(stdout, `${madeToken.token}\n`);
-    assert.match(stderr, /token 3f1c9a52d0e84b6f for the API with the scope submit, good until 2025-05-01/);
+    assert.match(stderr, /token 3f1c9a52d0e84b6f .*API .*scope submit, .*until 2025-05-01/);
     assert.ok(!stderr.includes(madeToken.token));
     assert.deepEqual(JSON.parse(seen[0]?.body ?? ''), { kind: 'api', name: 'ci' });
     const { stdout: json } = await fsched(['token', 'create', '--json'], MADE);

@@ -104,7 +104,7 @@ describe('the picture', () => {
     assert.deepEqual(draw({ filter: 'queued' }).ids, ['waits']);
     const { lines, ids, marked } = draw({ filter: 'nothing' });
     assert.deepEqual([ids, marked], [[], null]);
-    assert.match(lines.join('\n'), /no run has these words/);
+    assert.match(lines.join('\n'), /no run matches/);
   });
 });
 
@@ -184,11 +184,11 @@ describe('fsched top', () => {
       });
       await eventually('the first picture', () => shown.includes('q quit'));
       terminal.stdin.write('\r');
-      await eventually('the run', () => shown.includes('why so many'));
+      await eventually('the run', () => shown.includes("prediction"));
       terminal.stdin.write('\u001b');
       await eventually(
         'the list again',
-        () => shown.lastIndexOf('FUNCTION') > shown.lastIndexOf('why so many'),
+        () => shown.lastIndexOf('FUNCTION') > shown.lastIndexOf("prediction"),
       );
       if (keys !== null) terminal.stdin.write(keys);
       else process.kill(Number(/pid=(\d+)/.exec(shown)?.[1]), 'SIGTERM');

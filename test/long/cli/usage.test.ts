@@ -54,13 +54,13 @@ describe('exit codes', () => {
   test('3 and a sentence when no node answers', async () => {
     const { exitCode, stderr } = await bundle.run(['status'], { FSCHED_API: 'http://127.0.0.1:1' });
     assert.equal(exitCode, 3);
-    assert.match(stderr, /^fsched: no node answers at http:\/\/127\.0\.0\.1:1 .*"fsched start".*\n$/);
+    assert.match(stderr, /^fsched: cannot reach .* http:\/\/127\.0\.0\.1:1 .*"fsched start".*\n$/);
   });
 
   test('3 when something else than a node answers', async () => {
     const { exitCode, stderr } = await fsched(['runs'], { 'GET /runs': [200, '<html>'] });
     assert.equal(exitCode, 3);
-    assert.match(stderr, /is no fsched node/);
+    assert.match(stderr, /not an fsched node/);
   });
 
   test('waits as long as a node says that is asked too often, and only then', async () => {

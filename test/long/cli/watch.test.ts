@@ -53,7 +53,7 @@ test('a run is followed through its states, also without a master for a while, t
   assert.equal(stdout, 'written\n');
   const said = stderr.split('\n').filter((line) => line !== 'written');
   assert.deepEqual(said.slice(0, 3), [
-    'fsched: run run123 waits: 2 runs of its tenant before it; all ways are lent',
+    "fsched: run run123 waits: 2 runs ahead in its tenant's queue; all ways are lent",
     'fsched: there is no master',
     'fsched: run run123 is on alpha with 4 ways, attempt 1',
   ]);

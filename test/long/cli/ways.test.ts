@@ -52,7 +52,7 @@ describe('drawing of ways', () => {
     assert.deepEqual(draw(node('alpha', [domain(12, 3, runs, masks)])), [
       'alpha                  LLC 0   [RRSBBB··AA·#] 3/12 free × 1 MiB',
       '                                ^^^',
-      'R reserve   S shared pool   # other programs   ^ filled by I/O too   · free',
+      "R reserve   S shared pool   # other programs   ^ shared with I/O   · free",
       'A first: 2 ways, 1.5 MiB filled',
       'B second: 3 ways, 0 B filled',
       'S third: in the shared pool (1 way), 4 KiB filled',
@@ -74,14 +74,14 @@ describe('drawing of ways', () => {
       'R reserve   · free',
       'A a: 2 ways counted'.replace('A', 'a'),
       'b b: 1 way counted',
-      'alpha: no cache allocation, ways are only counted',
+      "alpha: no cache allocation, ways are only accounted",
     ]);
   });
 
   test('says that an emulator holds nothing', () => {
     const masks = { reserve: 0x8, foreign: 0, io: 0, pool: 0 };
     const lines = draw(node('alpha', [domain(4, 3, [], masks)], { enforcement: 'emulated' }));
-    assert.deepEqual(lines.slice(1), ['R reserve   · free   no runs', 'alpha: emulated, so nothing is held']);
+    assert.deepEqual(lines.slice(1), ['R reserve   · free   no runs', "alpha: emulated, so ways are not enforced"]);
   });
 
   test('draws what nothing holds by its counts', () => {
@@ -113,7 +113,7 @@ describe('drawing of ways', () => {
   });
 
   test('says when nothing is known of a node, and draws nothing of one that is down', () => {
-    assert.match(draw(node('alpha', []))[0] ?? '', /^alpha +nothing is known of its cache yet$/);
+    assert.match(draw(node('alpha', []))[0] ?? '', /^alpha +no cache information yet$/);
     const down = node('alpha', [domain(4, 2, [run('r', 2)])], { alive: false, enforcement: 'emulated' });
     assert.deepEqual(draw(down), [`${'alpha'.padEnd(22)} down`, 'no runs']);
   });

@@ -29,7 +29,7 @@ test('a webhook is made with the secret of a file, which is not shown', async ()
   await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n');
   const add = ['add', 'ci', webhook.url, '--function', 'sort', '--secret-file'];
   const { stdout, stderr, seen } = await fsched([...add, file], { 'POST /webhooks': [201, webhook] });
-  assert.equal(stdout, 'webhook ci is told of runs from now on\n', stderr);
+  assert.equal(stdout, "webhook ci created\n", stderr);
   assert.deepEqual(JSON.parse(seen[0]?.body ?? ''), {
     name: 'ci',
     url: webhook.url,
@@ -38,7 +38,7 @@ test('a webhook is made with the secret of a file, which is not shown', async ()
   });
   const missing = await fsched([...add, join(folder, 'none')], {});
   assert.deepEqual([missing.exitCode, missing.seen.length], [2, 0]);
-  assert.match(missing.stderr, /--secret-file can't be read/);
+  assert.match(missing.stderr, /--secret-file cannot be read/);
 });
 
 test('the list fits 80 columns, and says below what was not taken', async () => {
@@ -46,8 +46,8 @@ test('the list fits 80 columns, and says below what was not taken', async () => 
   for (const args of [[], ['list']]) {
     const { stdout } = await fsched(args, answers);
     assert.match(stdout, /ci +https:.* +all +3 +2025-01-31 12:00/);
-    assert.match(stdout, /ci did not take the latest event: it answered 502/);
-    assert.match(stdout, /ci was never told of run run122: it answered 500/);
+    assert.match(stdout, /ci: .*failed: it answered 502/);
+    assert.match(stdout, /ci: gave up .*run122: it answered 500/);
     for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   }
   assert.match((await fsched([], { 'GET /webhooks': [200, { webhooks: [] }] })).stdout, /^no webhooks: /);
@@ -55,7 +55,7 @@ test('the list fits 80 columns, and says below what was not taken', async () => 
 
 test('one is deleted by its name', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'DELETE /webhooks/ci': [200, webhook] };
-  assert.equal((await fsched(['delete', 'ci'], answers)).stdout, 'webhook ci is deleted\n');
+  assert.equal((await fsched(['delete', 'ci'], answers)).stdout, "webhook ci deleted\n");
   assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);
 });
 

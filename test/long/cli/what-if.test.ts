@@ -39,8 +39,8 @@ test('what-if tells how long runs would have waited with a node more, and withou
   const waits = [recorded, replayed, otherwise].map((each) => each.mean_wait_seconds);
   assert.deepEqual([count, waits], [4, [0.5, 0.5, 0]]);
   const { stdout: table } = await whatIf(['--remove-node', 'alpha']);
-  assert.match(table, /^4 RUNS +WAS +REPLAYED +OTHERWISE\nwaited, mean +500 ms +500 ms/, table);
-  assert.match(table, /found no place +0 +4/);
+  assert.match(table, /^4 RUNS +RECORDED +REPLAYED +SCENARIO\nmean wait +500 ms +500 ms/, table);
+  assert.match(table, /unschedulable +0 +4/);
   assert.doesNotMatch((await whatIf([])).stdout, /OTHERWISE/);
 });
 
@@ -52,7 +52,7 @@ test('what-if refuses what makes no sense', async () => {
     [['--remove-node', 'nobody'], 6],
   ] as const)
     assert.equal((await whatIf(args)).exitCode, exitCode, args.join(' '));
-  assert.match((await whatIf([], [])).stderr, /no run is over yet/);
+  assert.match((await whatIf([], [])).stderr, /nothing to replay/);
 });
 
 test('what-if tells what another policy would have done, and to whom', async () => {
@@ -70,5 +70,5 @@ test('what-if tells what another policy would have done, and to whom', async () 
     ...{ run_id: `r${index}`, tenant: index === 0 ? 'modest' : 'flood' },
   }));
   const { stdout } = await whatIf(['--policy', 'first-come'], flood);
-  assert.match(stdout, /modest waited, mean +1.00 s +1.00 s +3.00 s/);
+  assert.match(stdout, /modest mean wait +1.00 s +1.00 s +3.00 s/);
 });

@@ -257,13 +257,13 @@ describe('loadConfig refuses', () => {
   test('a file that is missing, no JSON, or no object', async () => {
     await refuses({ flags: { config: 'missing.json' } }, 'FILE_UNREADABLE', /missing\.json/);
     await refuses({ flags: { config: await write('{') } }, 'FILE_NOT_JSON', /not valid JSON/);
-    await refuses({ flags: { config: await write([1]) } }, 'FILE_NOT_JSON', /write a JSON object/);
+    await refuses({ flags: { config: await write([1]) } }, 'FILE_NOT_JSON', /JSON object/);
   });
 
   const bad: readonly (readonly [keyof NodeConfig, string, RegExp])[] = [
     ['rest', '127.0.0.1', /--rest: write HOST:PORT/],
-    ['memoryLimit', '120%', /at most 100%.*or write none/],
-    ['memoryLimit', '1k', /size in bytes.*or write none/],
+    ['memoryLimit', '120%', /at most 100%.*\bnone\b/],
+    ['memoryLimit', '1k', /size in bytes.*\bnone\b/],
     ['cpuLimit', '-1', /a number, from 0\.01/],
     ['sandboxNetwork', 'maybe', /on or off/],
     ['openFileLimit', '3', /from 16/],
@@ -284,8 +284,8 @@ describe('loadConfig refuses', () => {
     ['llcGeometry', 'wide', /no cache geometry/],
     ['maxUploadBytes', '-1', /a size in bytes/],
     ['maxUploadBytes', '1 parsec', /a size in bytes/],
-    ['timeLimitMs', '0', /a time in milliseconds/],
-    ['timeLimitMs', 'soon', /a time in milliseconds/],
+    ['timeLimitMs', '0', /duration/],
+    ['timeLimitMs', 'soon', /duration/],
     ['queueLimit', '1.7e9', /whole number/],
     ['name', 'a\nb', /no control characters/],
     ['logLevel', 'loud', /one of silent/],

@@ -85,7 +85,7 @@ describe('the doctor', () => {
     assert.equal(full('disk').state, 'missing');
     assert.match(
       full('disk').message,
-      /^no run is started, no upload taken: \d+ MiB free, of which the node keeps/,
+      /^too little space.*: \d+ MiB free, .*reserves/,
     );
   });
 
@@ -120,7 +120,7 @@ describe('the doctor', () => {
       assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
       assert.match(
         (await withoutTools({ dataDir: join(directory, 'a/b') }))('data directory').message,
-        /to be made/,
+        /not created/,
       );
       await chmod(directory, 0o755);
       const open = (await withoutTools({ dataDir: directory }))('data directory');
@@ -147,7 +147,7 @@ describe('the doctor', () => {
       const used = (await withoutTools({ dataDir: directory }))('data directory');
       await log.close();
       assert.equal(used.state, 'failed');
-      assert.match(used.message, /in use by a node/);
+      assert.match(used.message, /in use .*process \d+/);
       assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
     } finally {
       await rm(directory, { recursive: true });
@@ -169,7 +169,7 @@ describe('the doctor', () => {
         );
         const missing = (await withoutTools({ [key]: join(directory, 'nothing') }))(what);
         assert.equal(missing.state, 'failed');
-        assert.match(missing.message, /there is no/);
+        assert.match(missing.message, /does not exist/);
         await writeFile(file, 'short', { mode: 0o600 });
         assert.match((await withoutTools({ [key]: file }))(what).message, /holds 5 characters/);
         // One of the API crosses in a header: `start` refuses it as well.
@@ -198,16 +198,16 @@ describe('the doctor', () => {
 
   test('finds REST that others can read, and what a configuration opens', async () => {
     const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
-    assert.equal(beyond('REST by https').state, 'missing');
-    assert.match(beyond('REST by https').message, /--tls-cert/);
+    assert.equal(beyond("REST over HTTPS").state, 'missing');
+    assert.match(beyond("REST over HTTPS").message, /--tls-cert/);
     const broken = await withoutTools({ tlsCert: '/nowhere', tlsKey: '/nowhere' });
-    assert.equal(broken('REST by https').state, 'failed');
+    assert.equal(broken("REST over HTTPS").state, 'failed');
     const fine = await withoutTools();
-    for (const what of ['REST by https', 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
+    for (const what of ["REST over HTTPS", 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
     assert.match((await withoutTools({ memoryLimit: null }))('limits').message, /memory/);
     assert.match(
       (await withoutTools({ foundingTokenTtl: null }))('token expiry').message,
-      /until it is revoked/,
+      /never expires/,
     );
     assert.equal((await withoutTools({ allowNetwork: true }))('network').state, 'missing');
     assert.equal((await withoutTools({ sandboxNetwork: true }))('network').state, 'missing');

@@ -16,13 +16,13 @@ const ahead = (name: string, aheadMs: number): MemberAnswer => ({ view: viewOf(n
 describe('what members tell the doctor', () => {
   test('the clock is compared with the one in the middle', () => {
     assert.equal(judgeClock([]).state, 'ok');
-    assert.match(judgeClock([]).message, /name one with --join/);
+    assert.match(judgeClock([]).message, /--join/);
     const fine = judgeClock([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
-    assert.deepEqual([fine.state, fine.message], ['ok', 'within 0.0 s of that of b']);
+    assert.deepEqual([fine.state, fine.message], ['ok', "within 0.0 s of b"]);
     const late = judgeClock([ahead('a', 60_000)]);
     assert.equal(late.state, 'missing');
     assert.match(late.message, /^it is 60\.0 s behind that of a: .*chrony/);
-    assert.match(judgeClock([ahead('a', -7_000)]).message, /^it is 7\.0 s ahead of that of a/);
+    assert.match(judgeClock([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
   });
 
   test('a member that has lost the node, and dials it in vain, is named', () => {
@@ -46,7 +46,7 @@ describe('what members tell the doctor', () => {
     assert.equal(judgeWayBack(viewOf('here'), [peer(true)])?.state, 'ok');
     const cutOff = judgeWayBack(viewOf('here'), [peer(true), peer(false)]);
     assert.equal(cutOff?.state, 'missing');
-    assert.match(cutOff.message, /^other can't connect to \[2001:db8::1\]:8300: .*--announce/);
+    assert.match(cutOff.message, /^other cannot connect to \[2001:db8::1\]:8300: .*--announce/);
   });
 });
 

@@ -47,7 +47,7 @@ test('a control group may hold helpers of the node, but no other processes', asy
     processes: 'cgroup',
   });
   write('procs', `${process.pid}\n${process.ppid}\n`);
-  assert.match((await predictLimits(group.path)).warning ?? '', /holds other processes/);
+  assert.match((await predictLimits(group.path)).warning ?? '', /other processes/);
 });
 
 test("Ubuntu's restriction of user namespaces is explained to users other than root", () => {

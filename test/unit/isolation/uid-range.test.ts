@@ -22,7 +22,7 @@ describe('a range of user ids', () => {
       const parsed = parseUidRange(text);
       assert.match(
         parsed.ok ? `took ${text}` : parsed.error,
-        /^write the first and the last of at most 65536/,
+        /at most 65536 user ids/,
       );
     }
   });

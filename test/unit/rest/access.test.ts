@@ -44,7 +44,7 @@ test('a caller is counted by its address, or by its network where it has all of 
 test('a port in use is an error that says so', async () => {
   await using rest = await startRest();
   await using second = createRestServer({ port: rest.port }, dependencies());
-  await assert.rejects(second.start(), { code: 'LISTEN_FAILED', message: /something else listens there/ });
+  await assert.rejects(second.start(), { code: 'LISTEN_FAILED', message: /in use.*--rest/ });
 });
 
 test('without a token, other names (DNS rebinding) and other origins are 403', async () => {
@@ -78,7 +78,7 @@ test('without a token, other names (DNS rebinding) and other origins are 403', a
     const body = '{"function_name":"f"}';
     const reply = await rest.call('POST', '/submit', body, { host, origin });
     assert.equal(reply.status, 403, origin);
-    assert.match(String(reply.json.message), /web pages of other origins/);
+    assert.match(String(reply.json.message), /cross-origin/);
   }
   assert.deepEqual(rest.backend.submissions, []);
 });

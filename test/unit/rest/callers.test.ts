@@ -82,9 +82,9 @@ describe('tokens', () => {
       ['Bearer late', /has expired/],
       ['Bearer secre', /is wrong/],
       ['Bearer secrets', /is wrong/],
-      ['Basic secret', /kind that this API does not know/],
-      ['secret', /kind that/],
-      ['Bearer', /kind that/],
+      ['Basic secret', /malformed Authorization/],
+      ['secret', /malformed Authorization/],
+      ['Bearer', /malformed Authorization/],
     ];
     for (const [authorization, message] of bad) {
       for (const { route, method, path, needed } of ROUTES) {

@@ -43,7 +43,7 @@ test('there is no other file', async () => {
   for (const name of ['app.js', '..%2Ffsched.js', '%2Fetc%2Fpasswd', 'index.html.1.tmp']) {
     const reply = await rest.call('GET', `/ui/${name}`);
     assert.equal(reply.status, 404, name);
-    assert.match(String(reply.json.message), /load the page again/);
+    assert.match(String(reply.json.message), /reload/);
   }
 });
 

@@ -134,7 +134,7 @@ describe('who follows events', () => {
     const held = [await follow(0), await follow(0)];
     const refused = await rest.call('GET', '/events', undefined, callers[0]);
     assert.equal(refused.status, 503);
-    assert.match(refused.text, /too many streams of events at this node \(2 of them are yours\)/);
+    assert.match(refused.text, /streams .*\(2 of them are yours\)/);
     for (const caller of [1, 1, 2]) assert.equal((await follow(caller)).statusCode, 200);
     assert.equal((await follow(2)).statusCode, 503);
     held[0]?.destroy();

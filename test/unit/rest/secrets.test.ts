@@ -68,17 +68,17 @@ describe('secrets', () => {
       [['hunter2'], 400, /secrets"? must be/],
       [{ PASSWORD: 7 }, 400, /secrets"? must be/],
       [{ PASSWORD: 'hunter2' }, 400, /the secret PASSWORD must be in base64/],
-      [{ '../x': 'aHVudGVyMg==' }, 400, /"\.\.\/x" is no name of a secret/],
-      [{ '': '' }, 400, /"" is no name/],
-      [{ ['x'.repeat(65)]: '' }, 400, /is no name/],
-      [{ 'A\n': '' }, 400, /"A\\n" is no name/],
+      [{ '../x': 'aHVudGVyMg==' }, 400, /"\.\.\/x" .*secret name/],
+      [{ '': '' }, 400, /"" .*secret name/],
+      [{ ['x'.repeat(65)]: '' }, 400, /valid secret name/],
+      [{ 'A\n': '' }, 400, /"A\\n" .*secret name/],
       [
         { PASSWORD: b64(new Uint8Array(64 * 1024 + 1)) },
         413,
         /the secret PASSWORD is larger than 65536 bytes/,
       ],
-      [many, 400, /33 secrets: at most 32/],
-      [much, 413, /327680 bytes together: at most 262144/],
+      [many, 400, /33 secrets\D+32/],
+      [much, 413, /327680 bytes\D+262144/],
     ] as const) {
       for (const [what, send] of waysIn(rest)) {
         const reply = await send(secrets);

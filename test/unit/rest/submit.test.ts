@@ -183,7 +183,7 @@ test('what an endpoint does not know is refused by name, and changes nothing', a
   const body = { function_name: 'f', colour: 1 };
   const cases = [
     ['POST', '/runs/batch', { runs: [{ function_name: 'f' }, body] }, /the body has no "colour"/],
-    ['GET', '/audit?foo=1', undefined, /the query has no "foo"; it may have limit, /],
+    ['GET', '/audit?foo=1', undefined, /"foo" in the query; .*limit, /],
   ] as const;
   for (const [method, path, sent, message] of cases) {
     const { status, json } = await rest.call(method, path, sent);

@@ -69,7 +69,7 @@ test('a token of a tenant is of no use for others, nor for what concerns all', a
   assert.deepEqual([refused.status, refused.json.code], [403, 'FORBIDDEN']);
   assert.match(
     String(refused.json.message),
-    /concerns the whole cluster, and the token is of the tenant acme/,
+    /cluster-wide.*tenant acme/,
   );
   assert.equal((await call('DELETE', '/tasks/nothing')).status, 404);
 });

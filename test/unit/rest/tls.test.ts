@@ -98,9 +98,9 @@ describe('REST by https', { skip: noCertificates }, () => {
     const good = { cert: readFileSync(live.certFile), key: readFileSync(live.keyFile) };
     const expired = authority.issue({ days: -1 });
     for (const [what, breaks] of [
-      ['is not that of the certificate', () => copyFileSync(authority.issue().keyFile, live.keyFile)],
-      ['no certificate in PEM', () => writeFileSync(live.certFile, 'nonsense')],
-      ['no private key in PEM', () => writeFileSync(live.keyFile, '')],
+      ["does not match the certificate", () => copyFileSync(authority.issue().keyFile, live.keyFile)],
+      ["no PEM certificate", () => writeFileSync(live.certFile, 'nonsense')],
+      ["no PEM private key", () => writeFileSync(live.keyFile, '')],
       [
         'expired',
         () => {
@@ -145,6 +145,6 @@ describe('REST by https', { skip: noCertificates }, () => {
     assert.equal(at(pair.validToMs - 14 * DAY_MS - 1), null);
     assert.equal(at(pair.validToMs - 14 * DAY_MS)?.refused, false);
     assert.equal(at(pair.validToMs)?.refused, true);
-    assert.match(at(pair.validFromMs - 1)?.message ?? '', /valid from/);
+    assert.match(at(pair.validFromMs - 1)?.message ?? '', /not valid before/);
   });
 });

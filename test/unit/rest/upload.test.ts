@@ -279,6 +279,6 @@ test('variables that are none, or could change what starts a program, are refuse
     form.set('file', new Blob(['x']), 'a.py');
     const reply = await rest.form(form);
     assert.equal(reply.status, 400, environment);
-    assert.match(String(reply.json.message), /"environment" must be JSON/);
+    assert.match(String(reply.json.message), /"environment" must be .*JSON/);
   }
 });

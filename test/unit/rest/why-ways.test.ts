@@ -25,15 +25,15 @@ test('why a run has so many ways is told in words, with what it would have had a
   assert.match(why({}, 10), /; 2 more were free and help it$/);
   assert.match(
     why({ yields: true }, 3),
-    /; there were not so many, so it started with fewer .*; alone it would have had 8, and been 3.1 % slower/,
+    /too few .*started with fewer .*; alone \D+8\D+3.1 % slower/,
   );
-  assert.match(why({}, 6), /there were not so many, so it has them all/);
+  assert.match(why({}, 6), /too few .*has the whole cache/);
   assert.match(
     why({ yields: true }, 8, { enforcement: 'shared' }),
-    /others came .*alone it would have had 8/,
+    /shared them .*alone \D+8\b/,
   );
   assert.doesNotMatch(why({ yields: true }, 8, { enforcement: 'enforced' }), /others/);
-  assert.match(why({ sensitive: false }, 1), /would not help it/);
+  assert.match(why({ sensitive: false }, 1), /does not benefit/);
   assert.match(why({ choice: null }, 4), /an equal share/);
   const benchmark = createRun(specOf({ purpose: 'benchmark' }), null);
   assert.equal(whyWays(benchmark), null);
