@@ -130,7 +130,7 @@ export class ApiClient {
       try {
         return JSON.parse(whole);
       } catch (cause) {
-        throw noNode(this.url, "the response is not JSON", cause);
+        throw noNode(this.url, 'the response is not JSON', cause);
       }
     };
   }
@@ -144,8 +144,7 @@ export class ApiClient {
     const whole = await readText(response, MAX_ANSWER_BYTES).catch((cause: unknown) => {
       throw this.explain(cause);
     });
-    if (whole === null)
-      throw noNode(this.url, `the response exceeds ${MAX_ANSWER_BYTES} bytes`);
+    if (whole === null) throw noNode(this.url, `the response exceeds ${MAX_ANSWER_BYTES} bytes`);
     return whole;
   }
 
@@ -227,7 +226,7 @@ export class ApiClient {
     const { name, code, message }: NodeJS.ErrnoException =
       cause instanceof Error ? cause : new Error(String(cause));
     if (name === 'NotReadableError')
-      return new CliError(EXIT.USAGE, "the file changed during the upload; upload it again", { cause });
+      return new CliError(EXIT.USAGE, 'the file changed during the upload; upload it again', { cause });
     if (name === 'AbortError' || name === 'TimeoutError') {
       const late = `${this.url} did not respond within ${this.#timeoutMs} ms; try again, or raise --timeout`;
       return new CliError(EXIT.TIMED_OUT, late, { cause });
@@ -237,7 +236,7 @@ export class ApiClient {
     // What a server by https does with what isn't TLS.
     const hint =
       code === 'ECONNRESET' && this.#base.protocol === 'http:'
-        ? "; it may need https://, or this may be the mesh port"
+        ? '; it may need https://, or this may be the mesh port'
         : '';
     return new CliError(
       EXIT.UNREACHABLE,
@@ -257,7 +256,10 @@ const noNode = (url: string, why: string, cause?: unknown) =>
 function parseBase(api: string): URL {
   const candidate = /^[a-z]+:\/\//i.test(api) ? api : `http://${api}`;
   if (!URL.canParse(candidate) || !['http:', 'https:'].includes(new URL(candidate).protocol)) {
-    throw new CliError(EXIT.USAGE, `--api: expected a URL such as ${DEFAULT_API}, not ${JSON.stringify(api)}`);
+    throw new CliError(
+      EXIT.USAGE,
+      `--api: expected a URL such as ${DEFAULT_API}, not ${JSON.stringify(api)}`,
+    );
   }
   const url = new URL(candidate);
   url.search = '';
@@ -295,7 +297,7 @@ function readCertificates(path: string): string {
   try {
     text = readSmallFileSync(path);
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, "--ca-file: cannot read the certificates", cause);
+    throw CliError.because(EXIT.USAGE, '--ca-file: cannot read the certificates', cause);
   }
   if (text.includes('-----BEGIN CERTIFICATE-----')) return text;
   throw new CliError(EXIT.USAGE, `--ca-file: no PEM certificate in ${path}`);

@@ -28,7 +28,7 @@ export interface ApiFlags {
 
 /** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient`: waits for its answer as long as it takes. */
 export function withApiOptions(command: Command, { patient = false } = {}): Command {
-  const timeout = new Option('--timeout <time>', "request timeout, such as 500ms or 30s");
+  const timeout = new Option('--timeout <time>', 'request timeout, such as 500ms or 30s');
   return command
     .addOption(
       new Option('--api <url>', 'URL of any node, or a name from clusters.json')
@@ -37,15 +37,17 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
     )
     .option('--api-token-file <file>', 'file with the API token (see fsched token --help)')
     .addOption(
-      new Option('--ca-file <file>', "trust only these CA certificates (PEM) for HTTPS").env(
+      new Option('--ca-file <file>', 'trust only these CA certificates (PEM) for HTTPS').env(
         'FSCHED_CA_FILE',
       ),
     )
     .addOption(
-      new Option('--tenant <name>', "act as this tenant (the token must have access to it)").env('FSCHED_TENANT'),
+      new Option('--tenant <name>', 'act as this tenant (the token must have access to it)').env(
+        'FSCHED_TENANT',
+      ),
     )
     .addOption(patient ? timeout : timeout.default(QUERY_TIMEOUT))
-    .option('--json', "print the API response as JSON");
+    .option('--json', 'print the API response as JSON');
 }
 
 /** For what only looks: any node may answer, by what it knows. */
@@ -123,18 +125,21 @@ export const durationSeconds = (flag: string, value: string): number => duration
 export const maxSlowdownOption = (): Option =>
   new Option(
     '--max-slowdown <factor>',
-    "maximum slowdown relative to having the whole cache (default: 1.05)",
+    'maximum slowdown relative to having the whole cache (default: 1.05)',
   ).argParser((value) => {
     const factor = /^\d+(\.\d+)?$/.test(value) ? Number(value) : Number.NaN;
     if (factor >= 1 && factor <= 100) return factor;
-    throw usage('--max-slowdown', `expected a factor from 1 to 100 such as 1.05, not ${JSON.stringify(value)}`);
+    throw usage(
+      '--max-slowdown',
+      `expected a factor from 1 to 100 such as 1.05, not ${JSON.stringify(value)}`,
+    );
   });
 
 /** For programs that may run twice. */
 export const raceOption = (): Option =>
   new Option(
     '--race',
-    "start a speculative attempt on another node if the run is unusually slow; the first success wins",
+    'start a speculative attempt on another node if the run is unusually slow; the first success wins',
   );
 
 /** What runs need of their node beside ways. */
@@ -145,7 +150,7 @@ export interface NeedsFlags {
 
 export const withNeedsOptions = (command: Command): Command =>
   command
-    .option('--memory <size>', "memory reservation and limit per run, such as 2GiB")
+    .option('--memory <size>', 'memory reservation and limit per run, such as 2GiB')
     .option(
       '--cpus <n>',
       'CPU reservation and limit of a run, such as 2 or 0.1 (default: 1 reserved, no limit)',
@@ -190,22 +195,22 @@ export interface UrgencyFlags extends NeedsFlags {
 /** The run options that schedules and triggers take too. */
 export const withRecurringOptions = (command: Command): Command =>
   withNeedsOptions(command)
-    .option('--time-limit <time>', "time limit of each attempt, such as 10m")
-    .option('--priority <n>', "priority within the tenant; higher starts first (default: 0)")
-    .option('--retries <n>', "maximum retries after the program fails (default: 0)")
-    .option('--backoff <time>', "delay before the first retry, doubled for each further one (default: 1s)")
-    .option('--retry-on <statuses>', "exit codes (or timeout) that trigger a retry, such as 75,timeout")
-    .option('--requires <labels...>', "run only on nodes with these labels, such as gpu=a100")
-    .option('--prefers <labels...>', "prefer nodes with these labels, if one has capacity")
-    .option('--spread', "prefer the node with the fewest --spread runs of the function");
+    .option('--time-limit <time>', 'time limit of each attempt, such as 10m')
+    .option('--priority <n>', 'priority within the tenant; higher starts first (default: 0)')
+    .option('--retries <n>', 'maximum retries after the program fails (default: 0)')
+    .option('--backoff <time>', 'delay before the first retry, doubled for each further one (default: 1s)')
+    .option('--retry-on <statuses>', 'exit codes (or timeout) that trigger a retry, such as 75,timeout')
+    .option('--requires <labels...>', 'run only on nodes with these labels, such as gpu=a100')
+    .option('--prefers <labels...>', 'prefer nodes with these labels, if one has capacity')
+    .option('--spread', 'prefer the node with the fewest --spread runs of the function');
 
 export const withUrgencyOptions = (command: Command): Command =>
   withRecurringOptions(command)
-    .option('--start-by <when>', "start deadline, such as 10m or 2025-01-31T12:00:00Z")
-    .option('--finish-by <when>', "finish deadline, such as 1h or 2025-01-31T12:00:00Z")
-    .option('--after <runs>', "start after these runs (ID,ID) succeed; cancel the run if one fails")
-    .option('--after-any-end', "start even if an --after run does not succeed")
-    .option('--after-outputs', "stage the output files of the --after runs in ./after/0, ./after/1, …");
+    .option('--start-by <when>', 'start deadline, such as 10m or 2025-01-31T12:00:00Z')
+    .option('--finish-by <when>', 'finish deadline, such as 1h or 2025-01-31T12:00:00Z')
+    .option('--after <runs>', 'start after these runs (ID,ID) succeed; cancel the run if one fails')
+    .option('--after-any-end', 'start even if an --after run does not succeed')
+    .option('--after-outputs', 'stage the output files of the --after runs in ./after/0, ./after/1, …');
 
 /** As the fields of a request. */
 export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
@@ -228,7 +233,7 @@ export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
 /** Also one a line, as they are printed. A single one is no list, which nodes of older versions would refuse. */
 function runIds(flag: string, value: string): string | string[] {
   const [first, ...others] = value.match(/[^\s,]+/g) ?? [];
-  if (first === undefined) throw usage(flag, "expected at least one run id");
+  if (first === undefined) throw usage(flag, 'expected at least one run id');
   return others.length === 0 ? first : [first, ...others];
 }
 

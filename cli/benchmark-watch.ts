@@ -64,7 +64,7 @@ export class BenchmarkWatch implements AsyncDisposable {
 /** The curve so far of a benchmark's runs, in lines of at most 80 columns. */
 export function describeProgress(runs: readonly Run[]): readonly string[] {
   const measure = runs.find((run) => run.measure !== null)?.measure;
-  if (!measure) return ["running the program once without profiling …"];
+  if (!measure) return ['running the program once without profiling …'];
   const seconds = new Map<number, number[]>();
   for (const run of runs) {
     // After a fall-back to another profiler the points of the first no longer count.

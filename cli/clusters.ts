@@ -31,7 +31,7 @@ export function knownCluster(api: string, environment: Environment): KnownCluste
     const json = parseJson(readSmallFileSync(path));
     if (!json.ok) throw new Error(`it ${json.error}`);
     if (Array.isArray(json.value.value))
-      throw new Error("expected an object with one key per cluster, not an array");
+      throw new Error('expected an object with one key per cluster, not an array');
     clusters = json.value.value as typeof clusters;
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return null;

@@ -8,5 +8,5 @@ export function describeNeeds({
   cpus,
 }: Pick<Run, 'memory_bytes' | 'cpus'>): readonly Pair[] {
   const parts = [...(cpus !== 1 ? [`${cpus} CPUs`] : []), ...(memory === null ? [] : [formatBytes(memory)])];
-  return parts.length === 0 ? [] : [["reserved", parts.join(', ')]];
+  return parts.length === 0 ? [] : [['reserved', parts.join(', ')]];
 }

@@ -32,7 +32,7 @@ export async function* followEvents(
         response.destroy();
         throw noEvents(client);
       }
-      response.setTimeout(SILENT_MS, () => response.destroy(new Error("the event stream stalled")));
+      response.setTimeout(SILENT_MS, () => response.destroy(new Error('the event stream stalled')));
       if (state === 'broken') tell(`reconnected to ${client.url}`);
       state = 'connected';
       for await (const { id, data } of readEventPieces(response)) {
@@ -47,8 +47,7 @@ export async function* followEvents(
       if (cause instanceof NoEventsError) throw noEvents(client);
       const failure = cause instanceof CliError ? cause : client.explain(cause);
       if (state === 'new' || !MENDS.has(failure.exitCode)) throw failure;
-      if (state === 'connected')
-        tell(`${failure.message}; reconnecting, and resuming from the last event`);
+      if (state === 'connected') tell(`${failure.message}; reconnecting, and resuming from the last event`);
       state = 'broken';
     }
     await delay(backOff(PAUSE, breaks++), null, { signal }).catch(() => null);
@@ -62,4 +61,7 @@ const isOver = ({ url }: ApiClient, lastId: number): CliError =>
   );
 
 const noEvents = ({ url }: ApiClient): CliError =>
-  new CliError(EXIT.NODE_FAILED, `the server at ${url} did not send an event stream; select a node with --api URL`);
+  new CliError(
+    EXIT.NODE_FAILED,
+    `the server at ${url} did not send an event stream; select a node with --api URL`,
+  );

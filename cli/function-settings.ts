@@ -30,8 +30,8 @@ export const withSettingsOptions = (command: Command): Command =>
     .option('--output <path>', 'collect this file or directory after each run; repeatable', collect)
     .option('--time-limit <time>', 'default time limit of its runs, such as 10m')
     .option('--grace <time>', 'time between SIGTERM and SIGKILL, such as 10s')
-    .option('--network', "enable network access, on nodes that allow it")
-    .option('--no-network', "disable network access on all nodes");
+    .option('--network', 'enable network access, on nodes that allow it')
+    .option('--no-network', 'disable network access on all nodes');
 
 export const durationOrZero = (flag: string, text: string): number =>
   /^0(m?s)?$/.test(text) ? 0 : durationSeconds(flag, text);

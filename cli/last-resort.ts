@@ -10,7 +10,10 @@ import { EXIT } from './exit-codes.ts';
 export function endOnMistakes(logger: Pick<Logger, 'error'>): void {
   process.on('uncaughtException', (error, origin) => {
     try {
-      logger.error({ err: error, origin }, "the node is exiting after an internal error; please report this bug");
+      logger.error(
+        { err: error, origin },
+        'the node is exiting after an internal error; please report this bug',
+      );
     } finally {
       process.exit(EXIT.INTERNAL);
     }

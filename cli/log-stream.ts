@@ -25,7 +25,7 @@ export function makeLogStream(
   };
   return {
     write(line) {
-      const loss = `${JSON.stringify({ level: 40, lost, msg: "log lines were dropped" })}\n`;
+      const loss = `${JSON.stringify({ level: 40, lost, msg: 'log lines were dropped' })}\n`;
       // A line that was cut off half-way ends here, so that the next one is whole.
       const told = lost === 0 ? '' : `\n${present(loss)}`;
       if (writeAll(told + present(line))) lost = 0;

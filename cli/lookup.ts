@@ -26,7 +26,7 @@ export function onlyOne<T>(
   what: string,
   wanted: string,
   candidates: readonly T[],
-  advice = "use a longer id prefix",
+  advice = 'use a longer id prefix',
 ): T | null {
   refuseEmpty(what, wanted);
   if (candidates.length <= 1) return candidates[0] ?? null;
@@ -37,7 +37,7 @@ export function onlyOne<T>(
 export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: readonly T[], wanted: string): T {
   const named = members.filter(({ id, name }) => id === wanted || name === wanted);
   const fitting = named.length > 0 ? named : members.filter(({ id }) => id.startsWith(wanted));
-  const member = onlyOne('members', wanted, fitting, "use the peer id; \"fsched members\" lists them");
+  const member = onlyOne('members', wanted, fitting, 'use the peer id; "fsched members" lists them');
   if (member !== null) return member;
   throw new CliError(
     EXIT.NOT_FOUND,

@@ -25,7 +25,12 @@ function report(error: unknown): number {
   else if (process.argv.includes('--json'))
     process.stderr.write(`${printableJson(JSON.stringify(toJson(error)))}\n`);
   else if (isExpected && error.exitCode === EXIT.FAILED) noteLines(error.message);
-  else note(isExpected ? error.message : `internal error: ${messageOf(error)} (set FSCHED_DEBUG=1 for a stack trace)`);
+  else
+    note(
+      isExpected
+        ? error.message
+        : `internal error: ${messageOf(error)} (set FSCHED_DEBUG=1 for a stack trace)`,
+    );
   return isExpected ? error.exitCode : EXIT.INTERNAL;
 }
 

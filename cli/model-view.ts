@@ -32,7 +32,7 @@ export function describeModel(model: Model): readonly string[] {
   return [
     ...formatPairs([
       ['model', `${model.model}, version ${model.version}`],
-      ["description", model.description],
+      ['description', model.description],
       ['generosity', figure(model.generosity)],
       ['current', describeCurrent(model)],
       ['training', describeTraining(model.training)],
@@ -40,7 +40,7 @@ export function describeModel(model: Model): readonly string[] {
     ...(model.versions.length === 0 ? [] : ['', ...formatTable(model.versions, versions)]),
     ...(model.dropped.length === 0
       ? []
-      : ['', "Rejected candidates (no improvement):", ...formatTable(model.dropped, SCORES)]),
+      : ['', 'Rejected candidates (no improvement):', ...formatTable(model.dropped, SCORES)]),
     '',
     ...formatTable(model.nodes, [
       { title: 'NODE', value: (node) => node.name, cut: 'end' },
@@ -53,9 +53,9 @@ export function describeModel(model: Model): readonly string[] {
 
 function describeCurrent({ current, nodes }: Model): string {
   const holding = nodes.filter(({ version }) => (version ?? 0) === current).length;
-  const what = current === 0 ? "bundled with fsched" : `version ${current}`;
+  const what = current === 0 ? 'bundled with fsched' : `version ${current}`;
   const held =
-    holding === nodes.length ? "loaded on every node" : `loaded on ${holding} of ${nodes.length} nodes`;
+    holding === nodes.length ? 'loaded on every node' : `loaded on ${holding} of ${nodes.length} nodes`;
   return `${what}, ${held}`;
 }
 
@@ -91,7 +91,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ['model', `${model.name}${version}`],
     ['evidence', describeEvidence(explained)],
   );
-  if (explained.calibration != null) pairs.push(["miss cost", describePrice(explained.calibration)]);
+  if (explained.calibration != null) pairs.push(['miss cost', describePrice(explained.calibration)]);
   if (drift !== null) pairs.push(['drift', `since ${drift.since} ${drift.message}`]);
   const head = `${explained.function} at input size ${explained.input_size}`;
   const drawn = drawExplanation(explained);
@@ -106,7 +106,7 @@ function describePrice({ price, aim, runs }: NonNullable<Explanation['calibratio
 
 function describeEvidence({ measured }: Explanation): string {
   const parts = measured.map(({ input_size, profiler, origin, points, weight }) => {
-    const what = origin === 'benchmark' ? profiler : profiler === 'run' ? "runs with enforced ways" : 'runs';
+    const what = origin === 'benchmark' ? profiler : profiler === 'run' ? 'runs with enforced ways' : 'runs';
     const counts = weight < 1 ? `, weight ${percent(weight)}` : '';
     return `${plural(points.length, 'point')} at ${input_size} by ${what}${counts}`;
   });

@@ -40,7 +40,8 @@ export async function execute(
   const endProgress = attached ? null : showProgress(() => `${label} under valgrind`);
   try {
     const execution = await executeOnce(tool, argv, { environment, attached, onSpawn });
-    if (interrupted && !attached) throw new CliError(EXIT.INTERRUPTED, "interrupted: the program was stopped");
+    if (interrupted && !attached)
+      throw new CliError(EXIT.INTERRUPTED, 'interrupted: the program was stopped');
     return { ...execution, interrupted };
   } finally {
     endProgress?.();

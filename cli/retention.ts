@@ -29,8 +29,11 @@ export type RetentionFlags = Readonly<Partial<Record<(typeof SETTINGS)[number]['
 export const withRetentionOptions = (command: Command): Command =>
   command
     .option('--keep-runs <n>', 'finished runs to keep, or inherit')
-    .option('--keep-runs-for <time>', "how long to keep finished runs, such as 30d, or inherit")
-    .option('--keep-runs-bytes <size>', "size limit for retained records, logs and return values, or inherit");
+    .option('--keep-runs-for <time>', 'how long to keep finished runs, such as 30d, or inherit')
+    .option(
+      '--keep-runs-bytes <size>',
+      'size limit for retained records, logs and return values, or inherit',
+    );
 
 export function retentionOf(flags: RetentionFlags, current: Tenant['retention']): Pick<Tenant, 'retention'> {
   if (SETTINGS.every(({ key }) => flags[key] === undefined)) return {};

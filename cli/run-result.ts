@@ -58,13 +58,17 @@ const bytesOf = (text: string, base64: string | null): Uint8Array | string =>
 
 /** @param base64 as in `Result` */
 export function noteBinary(stream: string, base64: string | null | undefined): void {
-  if (isBinary(base64)) note(`${stream} is binary, not UTF-8: redirect it to a file or pipe for the exact bytes`);
+  if (isBinary(base64))
+    note(`${stream} is binary, not UTF-8: redirect it to a file or pipe for the exact bytes`);
 }
 
 /** In one line why a run wanted so many ways. */
 export function describeChoice(choice: NonNullable<Result['choice']>): string {
   const { needed, ways, expected_slowdown, at_most, max_slowdown, model, model_version } = choice;
-  const more = ways < needed ? `${needed} predicted, but capped because only wall time was measured` : `${needed} needed`;
+  const more =
+    ways < needed
+      ? `${needed} predicted, but capped because only wall time was measured`
+      : `${needed} needed`;
   const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${more})`;
   const by = model_version === null ? model : `${model} v${model_version}`;
   return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${at_most.toFixed(2)}x at most, by ${by}`;

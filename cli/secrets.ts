@@ -12,7 +12,7 @@ export interface SecretFlags {
 export const secretOption = (): Option =>
   new Option(
     '--secret <name=file>',
-    "pass a secret as the file $FSCHED_SECRETS_DIR/NAME; FILE - reads standard input; repeatable",
+    'pass a secret as the file $FSCHED_SECRETS_DIR/NAME; FILE - reads standard input; repeatable',
   ).argParser((value: string, before: readonly string[] = []) => [...before, value]);
 
 /** As REST takes them; undefined without any. */
@@ -25,12 +25,15 @@ export async function readSecrets({
     const [, name, file] = /^([^=]*)=(.+)$/s.exec(written) ?? [];
     // Not repeated: whoever gets the form wrong may have written the secret itself.
     if (name === undefined || file === undefined)
-      throw new CliError(EXIT.USAGE, "--secret: expected NAME=FILE, where FILE contains the secret");
+      throw new CliError(EXIT.USAGE, '--secret: expected NAME=FILE, where FILE contains the secret');
     if (!isValid(SecretName, name))
       throw new CliError(EXIT.USAGE, `--secret: a name is ${SECRET_NAME_RULE}; write NAME=FILE`);
     if (files.has(name)) throw new CliError(EXIT.USAGE, `--secret: ${name} is given more than once`);
     if (file === '-' && [...files.values()].includes('-'))
-      throw new CliError(EXIT.USAGE, "--secret: only one secret can come from standard input: use files for the others");
+      throw new CliError(
+        EXIT.USAGE,
+        '--secret: only one secret can come from standard input: use files for the others',
+      );
     files.set(name, file);
   }
   const secrets: Record<string, string> = {};

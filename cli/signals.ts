@@ -55,7 +55,7 @@ export async function untilInterrupted<T>(
     const id = await Promise.race([findRun().catch(() => null), late]);
     note(
       id === null
-        ? "interrupted; the run continues if the node accepted it: \"fsched runs\" lists it, \"fsched cancel RUN\" stops it"
+        ? 'interrupted; the run continues if the node accepted it: "fsched runs" lists it, "fsched cancel RUN" stops it'
         : `interrupted; run ${id} continues: "fsched logs ${id}" follows it, "fsched cancel ${id}" stops it`,
     );
     process.exit(exitCodeOf(signal));

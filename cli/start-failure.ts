@@ -28,7 +28,7 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
     );
   }
   if (find('LEVEL_LOCKED', 'LOCKED', 'DATA_DIR_LOCKED')) {
-    const advice = "stop that node, or choose another directory with --data-dir";
+    const advice = 'stop that node, or choose another directory with --data-dir';
     return explain(
       EXIT.DATA_DIR_IN_USE,
       `the data directory ${config.dataDir} is in use by another node: ${advice}`,
@@ -41,16 +41,16 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
   // What of its path isn't there can't be made, as in /proc, or stands below a file.
   const absent = find('ENOENT', 'ENOTDIR')?.path ?? null;
   if (absent !== null && `${config.dataDir}/`.startsWith(`${absent}/`)) {
-    const advice = "choose another with --data-dir";
+    const advice = 'choose another with --data-dir';
     return explain(EXIT.START_FAILED, `cannot create the directory ${config.dataDir}: ${advice}`);
   }
   const permission = find('EACCES', 'EPERM', 'EROFS');
-  if (permission === undefined) return CliError.because(EXIT.START_FAILED, "the node cannot start", error);
+  if (permission === undefined) return CliError.because(EXIT.START_FAILED, 'the node cannot start', error);
   if (isRest || find('LISTEN')) {
     const advice = `choose a port above 1023 with ${flag}`;
     return explain(EXIT.NO_PERMISSION, `no permission to listen on ${address}: ${advice}`);
   }
-  const advice = "grant this user read and write access, or choose another directory with --data-dir";
+  const advice = 'grant this user read and write access, or choose another directory with --data-dir';
   return explain(EXIT.NO_PERMISSION, `no permission for ${permission.path ?? config.dataDir}: ${advice}`);
 }
 

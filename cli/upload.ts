@@ -43,7 +43,7 @@ export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
 /** The blob of a file says only that it can't be read, and not why. */
 export async function checkReadable(file: string): Promise<void> {
   const refuse = (cause: unknown): never => {
-    throw CliError.because(EXIT.USAGE, "cannot read the file", cause);
+    throw CliError.because(EXIT.USAGE, 'cannot read the file', cause);
   };
   // Before it is opened: a FIFO would wait for somebody who writes.
   if (!(await stat(file).catch(refuse)).isFile())

@@ -26,7 +26,7 @@ const MEANINGS: readonly (readonly [string, string])[] = [
   [RESERVE, 'reserve'],
   [POOL, 'shared pool'],
   [FOREIGN, 'other programs'],
-  [IO, "shared with I/O"],
+  [IO, 'shared with I/O'],
   [FREE, 'free'],
 ];
 
@@ -161,8 +161,8 @@ function countBits(mask: number): number {
 /** Who draws partitions that nothing holds. */
 function unheld(nodes: readonly DrawnNode[], width: number): readonly string[] {
   const reasons = [
-    ['emulated', "emulated, so ways are not enforced"],
-    ['unenforced', "no cache allocation, ways are only accounted"],
+    ['emulated', 'emulated, so ways are not enforced'],
+    ['unenforced', 'no cache allocation, ways are only accounted'],
   ] as const;
   return reasons.flatMap(([enforcement, reason]) => {
     const names = nodes.filter((node) => node.enforcement === enforcement && domainsOf(node).length > 0);

@@ -1024,7 +1024,7 @@ export type ListedWorker = {
     /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
     state: "active" | "releasing" | "idle" | "draining";
   }> | undefined;
-  /** Last-level caches; empty while nothing is known of the node. */
+  /** Last-level caches. Empty until the node reports its capacity. */
   llc: Array<Domain>;
   total_cache: number | null;
   free_cache: number | null;
@@ -1341,7 +1341,7 @@ export type Result = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** Upper bound of the predicted slowdown. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
@@ -1419,7 +1419,7 @@ export type Run = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** Upper bound of the predicted slowdown. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
@@ -1515,7 +1515,7 @@ export type RunDetail = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** Upper bound of the predicted slowdown. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
@@ -2136,7 +2136,7 @@ export type Training = {
 export type Trigger = {
   /** Name of the trigger. */
   name: string;
-  /** Name of a tenant; `acme.web` is a part of `acme`. */
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   /** The function to run: NAME for its newest version, or NAME@VERSION. */
   function_name: string;
@@ -2149,7 +2149,7 @@ export type Trigger = {
   prefetch: number;
   max_slowdown: number | null;
   time_limit_seconds: number | null;
-  /** The options of its runs. Absent if none are set. */
+  /** The options of each created run. Absent if none are set. */
   options?: {
     priority?: number | undefined;
     retry?: {
@@ -2159,7 +2159,7 @@ export type Trigger = {
       timeouts: boolean;
     } | undefined;
     needs?: {
-      /** Memory that is kept for it, bytes. It may use no more. */
+      /** Memory reservation and limit per run, in bytes. */
       memory_bytes?: number | undefined;
       /** Reserved CPUs, such as 2 or 0.1. */
       cpus?: number | undefined;
@@ -2198,7 +2198,7 @@ export type TriggerRequest = {
   dead_letter_queue?: string | null | undefined;
   /** Maximum number of messages in progress. */
   prefetch?: number | undefined;
-  /** How much slower than with the whole last-level cache the run may be: 1.05 allows 5 %. It gets the fewest ways that surely keep to it, and more while they are free. Where there are too few for all only requests that name it are held to it. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -2210,7 +2210,7 @@ export type TriggerRequest = {
   backoff_seconds?: number | undefined;
   /** Exit codes that trigger a retry. Add `timeout` to retry timeouts. Default: any non-zero code. */
   retry_on?: Array<number | "timeout"> | undefined;
-  /** Memory that is kept for it, bytes. It may use no more. */
+  /** Memory reservation and limit per run, in bytes. */
   memory_bytes?: number | undefined;
   /** Reserved CPUs, such as 2 or 0.1. */
   cpus?: number | undefined;
@@ -2362,7 +2362,7 @@ export type Worker = {
     /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
     state: "active" | "releasing" | "idle" | "draining";
   }> | undefined;
-  /** Last-level caches; empty while nothing is known of the node. */
+  /** Last-level caches. Empty until the node reports its capacity. */
   llc: Array<Domain>;
 };
 
@@ -2808,7 +2808,7 @@ export type Paths = {
           function_name?: string | undefined;
           /** Words, in any case. Each must start the run id or node id, or occur in NAME@VERSION, the node name or the error. */
           search?: string | undefined;
-          /** At most this many; 100 when absent. */
+          /** Page size. Default: 100. */
           limit?: number | undefined;
           /** The `next` value of the previous page. */
           cursor?: string | undefined;

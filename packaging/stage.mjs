@@ -37,7 +37,9 @@ function besides(name, found = new Set()) {
 export function stage(folder) {
   const launcher = join(packageRoot, 'dist', `launcher-${process.arch}`);
   if (!existsSync(launcher))
-    throw new Error(`the launcher ${launcher} is missing, so programs would start slowly: run "npm run build" to see why`);
+    throw new Error(
+      `the launcher ${launcher} is missing, so programs would start slowly: run "npm run build" to see why`,
+    );
   const bundled = [...besides(BESIDE), ...besides(CLIENT_TYPES)];
   const files = [
     ...manifest.files,

@@ -155,13 +155,13 @@ function explain(choice: {
   readonly risk: number;
 }): string {
   const { ways, needed, all, maxSlowdown, aimed, price, risk } = choice;
-  const sure = risk < 0.005 ? '' : ` (${percent(risk)} likely not)`;
+  const sure = risk < 0.005 ? '' : ` (${percent(risk)} risk of exceeding it)`;
   const [allowed, within] = [percent(maxSlowdown - 1), percent(aimed - 1)];
   const careful =
     within === allowed ? '' : `, rather than ${allowed}, since misses may cost more than was simulated`;
   const least = `${needed} of ${all} ways stay within ${within} of the full cache${sure}${careful}`;
   if (ways === needed) return least;
-  if (ways < needed) return `${least}, as far as its time tells: it gets an equal share, ${ways}`;
+  if (ways < needed) return `${least}, judging by run time alone: it gets an equal share, ${ways}`;
   const more = ways - needed;
   return `${least}; ${more} more ${more === 1 ? 'saves' : 'save'} at least ${percent(-price)} of its time each, and the cluster has free ways`;
 }

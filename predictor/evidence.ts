@@ -93,8 +93,8 @@ export function describeDrift(drift: Drift): string {
   const { beforeSeconds, afterSeconds, ways, inputSize, held } = drift;
   const slower = afterSeconds > beforeSeconds;
   const factor = slower ? afterSeconds / beforeSeconds : beforeSeconds / afterSeconds;
-  const where = `at input size ${inputSize} with ${ways} ${ways === 1 ? 'way' : 'ways'}${held ? '' : ' (not held)'}`;
-  return `its behaviour has changed: ${where} it is ${Number(factor.toPrecision(2))} times as ${slower ? 'slow' : 'fast'} as was believed; benchmark it again to know its curve`;
+  const where = `at input size ${inputSize} with ${ways} ${ways === 1 ? 'way' : 'ways'}${held ? '' : ' (not enforced)'}`;
+  return `its behaviour has changed: ${where} it is ${Number(factor.toPrecision(2))} times as ${slower ? 'slow' : 'fast'} as predicted; benchmark it again to know its curve`;
 }
 
 function usableProfile(profile: EvidenceProfile): EvidenceProfile {

@@ -40,7 +40,7 @@ export async function submitRuns(
         const run = answer.runs[at];
         if (run !== undefined && 'run_id' in run) ids[index] = run.run_id;
         else if (run?.code !== 'QUEUE_FULL' && run?.code !== 'UNAVAILABLE')
-          refusal ??= `${label(index)}: ${run?.message ?? "missing from the response"}`;
+          refusal ??= `${label(index)}: ${run?.message ?? 'missing from the response'}`;
       }
       if (refusal !== undefined) throw new CliError(EXIT.FAILED, refusal);
       const gap = ids.indexOf(null, printed);

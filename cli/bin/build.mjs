@@ -171,8 +171,10 @@ for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
     await compileLauncher(architecture === process.arch ? 'cc' : compiler, launcher, join(dist, name));
     launchers.push(name);
   } catch (error) {
-    const why = error.killed ? "the compiler timed out" : error.message.split('\n', 1)[0];
-    process.stderr.write(`skipped ${name} (${why}): nodes of that architecture compile it themselves or run without it\n`);
+    const why = error.killed ? 'the compiler timed out' : error.message.split('\n', 1)[0];
+    process.stderr.write(
+      `skipped ${name} (${why}): nodes of that architecture compile it themselves or run without it\n`,
+    );
   }
 }
 const found = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'valgrind'));

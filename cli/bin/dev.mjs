@@ -22,7 +22,7 @@ function step(what, file, args, mayFail = false) {
   // A Ctrl-C ends the step by itself and then us: without listeners of our own nothing is left behind.
   const { status, signal, error } = spawnSync(file, args, { cwd: packageRoot, stdio: ['ignore', 2, 2] });
   if (status === 0) return;
-  if (mayFail && signal === null) return say("continuing without it.");
+  if (mayFail && signal === null) return say('continuing without it.');
   if (signal === 'SIGINT') process.exit(130);
   const why = error === undefined ? `it exited with ${signal === null ? status : signal}` : error.message;
   say(`${[file, ...args].join(' ')} failed: ${why}.`);
@@ -43,7 +43,7 @@ function lock() {
       if (error.code !== 'EEXIST') throw error;
     }
     if (!isHeld(path)) rmSync(path, { force: true });
-    else if (!isWaiting) say("waiting for another install or build in this directory …");
+    else if (!isWaiting) say('waiting for another install or build in this directory …');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
   }
 }
@@ -66,7 +66,7 @@ const unfinished = join(packageRoot, 'node_modules', '.unfinished');
 function missingInstall() {
   const installedPath = join(packageRoot, 'node_modules', '.package-lock.json');
   if (!existsSync(installedPath)) return 'nothing is installed yet';
-  if (existsSync(unfinished)) return "the last installation was interrupted";
+  if (existsSync(unfinished)) return 'the last installation was interrupted';
   const wanted = readJson(join(packageRoot, 'package-lock.json')).packages;
   const installed = readJson(installedPath).packages;
   for (const [path, { version, optional, devOptional }] of Object.entries(wanted)) {
@@ -99,7 +99,7 @@ function install() {
   const isOptional = (name) => name in optionalDependencies;
   run(`installing the dependencies with npm (${reason}) …`, ['ci', '--ignore-scripts']);
   writeFileSync(unfinished, '');
-  run("building native packages …", ['rebuild', ...allowed.filter((name) => !isOptional(name))]);
+  run('building native packages …', ['rebuild', ...allowed.filter((name) => !isOptional(name))]);
   for (const name of allowed.filter(isOptional))
     run(`building ${name} (optional) …`, ['rebuild', name], true);
   rmSync(unfinished);

@@ -23,7 +23,7 @@ export function registerArray(program: Command): void {
   const array = program.command('array').description('manage the arrays of submit --array and --batch');
   withApiOptions(array.command('list', { isDefault: true }))
     .description('list arrays, newest first')
-    .option('--limit <n>', "maximum number of entries to list", '20')
+    .option('--limit <n>', 'maximum number of entries to list', '20')
     .action(list);
   withApiOptions(array.command('status <array>'))
     .description('count the items of an array by state')

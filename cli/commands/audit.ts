@@ -8,9 +8,9 @@ import { type Column, formatTable } from '../table.ts';
 
 export function registerAudit(program: Command): void {
   withApiOptions(program.command('audit'))
-    .description("show the audit log of privileged actions, newest first")
-    .option('--limit <n>', "maximum number of entries to list", '100')
-    .option('--since <time>', "start time (2025-01-31T12:00:00Z) or age (24h)")
+    .description('show the audit log of privileged actions, newest first')
+    .option('--limit <n>', 'maximum number of entries to list', '100')
+    .option('--since <time>', 'start time (2025-01-31T12:00:00Z) or age (24h)')
     .action(showAudit);
 }
 

@@ -26,7 +26,7 @@ Examples:
 
 export function registerBackup(program: Command): void {
   withApiOptions(program.command('backup <file>'), { patient: true })
-    .description("back up a running cluster to one file")
+    .description('back up a running cluster to one file')
     .addHelpText('after', MORE)
     .action(backUp);
 }
@@ -54,7 +54,7 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
       ...describeGaps(done),
     ]);
   } catch (cause) {
-    if (signal.aborted) throw new CliError(EXIT.INTERRUPTED, "interrupted: no backup was saved", { cause });
+    if (signal.aborted) throw new CliError(EXIT.INTERRUPTED, 'interrupted: no backup was saved', { cause });
     throw explain(cause);
   } finally {
     forget();
@@ -88,8 +88,8 @@ async function fetchTo(draft: string, answer: IncomingMessage): Promise<void> {
 
 function checkOutput({ json }: ApiFlags): void {
   const refuse = (why: string) => new CliError(EXIT.USAGE, `the backup goes to standard output: ${why}`);
-  if (json) throw refuse("omit --json");
-  if (process.stdout.isTTY) throw refuse("give a file name, or redirect it with | or >");
+  if (json) throw refuse('omit --json');
+  if (process.stdout.isTTY) throw refuse('give a file name, or redirect it with | or >');
 }
 
 async function toOutput(answer: IncomingMessage): Promise<void> {
@@ -119,7 +119,7 @@ function explain(cause: unknown): CliError {
   if (cause instanceof CliError) return cause;
   const { code, name }: NodeJS.ErrnoException = cause instanceof Error ? cause : new Error(String(cause));
   if (!CUT_OFF.has(code) && name !== 'BackupError')
-    return CliError.because(EXIT.FAILED, "no backup was saved", cause);
+    return CliError.because(EXIT.FAILED, 'no backup was saved', cause);
   const message = "the received backup is incomplete or corrupt: check the node's log and try again";
   return new CliError(EXIT.NODE_FAILED, message, { cause });
 }

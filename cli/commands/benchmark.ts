@@ -32,7 +32,10 @@ export interface ExecuteFlags extends ApiFlags, FileFlags {
 /** The options that `run` and `benchmark` share. */
 export const withExecuteOptions = (command: Command): Command =>
   withApiOptions(withFileOptions(command), { patient: true })
-    .option('--command <command>', "command that starts the file (default: the task's, else by file extension)")
+    .option(
+      '--command <command>',
+      "command that starts the file (default: the task's, else by file extension)",
+    )
     .option('--time-limit <time>', "time limit, such as 90s (default: the function's)");
 
 /** What the person said, else what the node made of the upload: its field, its extension or its `#!` line. */
@@ -53,7 +56,7 @@ export function sizeOf(
   if ((size ?? flags.event ?? flags.input) === undefined)
     throw new CliError(EXIT.USAGE, 'give a SIZE, an --event or an --input');
   if (/^[{@]/.test(size ?? ''))
-    throw new CliError(EXIT.USAGE, "SIZE must be a number: pass an event with --event");
+    throw new CliError(EXIT.USAGE, 'SIZE must be a number: pass an event with --event');
   return flagOf('SIZE', size, wholeNumber);
 }
 
@@ -77,16 +80,16 @@ export const executeBody = async (
 
 export function registerBenchmark(program: Command): void {
   withExecuteOptions(program.command('benchmark <task> [size]'))
-    .description("measure how much cache a function needs at an input size")
+    .description('measure how much cache a function needs at an input size')
     .option('--event <json>', 'the event: JSON, @FILE or @-; repeat it to measure several sizes', collect)
     .addOption(
-      new Option('--profiler <profiler>', "measurement method; auto selects the best available")
+      new Option('--profiler <profiler>', 'measurement method; auto selects the best available')
         .choices(['auto', 'resctrl', 'cachegrind', 'wallclock'])
         .default('auto'),
     )
     .option(
       '--executions <count>',
-      "maximum measured executions (default: as many as the curve needs)",
+      'maximum measured executions (default: as many as the curve needs)',
       (count) => wholeNumber('--executions', count),
     )
     .addHelpText('after', MORE)
@@ -161,7 +164,7 @@ async function carryOut(
     return answer;
   } catch (cause) {
     if (!signal.aborted) throw cause;
-    const message = "interrupted: the node cancels the benchmark and discards its measurements";
+    const message = 'interrupted: the node cancels the benchmark and discards its measurements';
     throw new CliError(EXIT.INTERRUPTED, message, { cause });
   } finally {
     forget();

@@ -29,9 +29,9 @@ export function registerCompletion(
 ): void {
   program
     .command('completion')
-    .description("print a shell completion script")
+    .description('print a shell completion script')
     .addHelpText('after', MORE)
-    .addArgument(new Argument('<shell>', "shell to generate the script for").choices(SHELLS))
+    .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(SHELLS))
     .addArgument(new Argument('[words...]').default([]))
     .addOption(new Option('--words', 'complete the last of these words instead').hideHelp())
     .action(async (shell: Shell, pieces: readonly string[], flags: { readonly words?: true }) => {

@@ -28,7 +28,7 @@ export function registerConfig(program: Command, environment: Environment): void
   const config = program.command('config').description("check a node's configuration");
   config
     .command('check')
-    .description("validate a configuration without starting a node")
+    .description('validate a configuration without starting a node')
     .addHelpText('after', MORE)
     .option('--config <FILE>', 'JSON file with options of "fsched start" (default: $FSCHED_CONFIG)')
     .option('--json', 'print JSON')
@@ -54,10 +54,12 @@ async function check({ config, json }: Flags, environment: Environment): Promise
     ...(warnings.length > 0 && { warnings }),
   };
   show({ json }, answer, () =>
-    faults.length === 0 && warnings.length > 0 ? ["the configuration is valid, with warnings"] : describe(faults),
+    faults.length === 0 && warnings.length > 0
+      ? ['the configuration is valid, with warnings']
+      : describe(faults),
   );
   process.exitCode = answer.ok ? EXIT.OK : EXIT.USAGE;
 }
 
 const describe = (faults: readonly ConfigError[]): readonly string[] =>
-  faults.length === 0 ? ["the configuration is valid"] : faults.map(({ message }) => message);
+  faults.length === 0 ? ['the configuration is valid'] : faults.map(({ message }) => message);

@@ -4,8 +4,8 @@ import type { Environment } from '../../node/config/config.ts';
 export function registerDemo(program: Command, environment: Environment): void {
   program
     .command('demo')
-    .description("run a local three-node demo of election, benchmarking and failover")
-    .option('--once', "exit after the last step (default: run until Ctrl-C)")
+    .description('run a local three-node demo of election, benchmarking and failover')
+    .option('--once', 'exit after the last step (default: run until Ctrl-C)')
     .action(async (flags: { once?: boolean }) => {
       const { runDemo } = await import('../demo/demo.ts');
       process.exitCode = await runDemo({ once: flags.once ?? false, environment });

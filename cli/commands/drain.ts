@@ -11,14 +11,14 @@ const POLL_MS = 200;
 
 export function registerDrain(program: Command): void {
   withApiOptions(program.command('drain <node>'), { patient: true })
-    .description("stop scheduling on a node and wait for its runs to finish")
+    .description('stop scheduling on a node and wait for its runs to finish')
     .addHelpText('after', HELP)
     .action(drain);
 }
 
 export function registerUndrain(program: Command): void {
   withApiOptions(program.command('undrain <node>'))
-    .description("resume scheduling on a drained node")
+    .description('resume scheduling on a drained node')
     .action(undrain);
 }
 
@@ -68,7 +68,7 @@ export function obstacleTo({ members, master, voters }: Cluster, id: string): st
   const hasHeir = members.some(
     (each) => voters.includes(each.id) && each.id !== id && each.alive && !each.drained,
   );
-  return master === id && hasHeir ? "is still transferring leadership" : null;
+  return master === id && hasHeir ? 'is still transferring leadership' : null;
 }
 
 /** Whether the cluster can do without it. */

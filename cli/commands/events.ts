@@ -17,12 +17,12 @@ pass its id to --after to resume at any node.`;
 
 export function registerEvents(program: Command): void {
   withApiOptions(program.command('events'), { patient: true })
-    .description("stream cluster events")
-    .option('--run <run>', "only events of this run")
-    .option('--task <task>', "only events of this task (id) or function (name)")
-    .option('--node <node>', "only events of this node (peer id or name)")
-    .option('--type <type>', "only these event types, such as run-ended or member-joined")
-    .option('--after <id>', "start after this event id; 0 replays all retained events")
+    .description('stream cluster events')
+    .option('--run <run>', 'only events of this run')
+    .option('--task <task>', 'only events of this task (id) or function (name)')
+    .option('--node <node>', 'only events of this node (peer id or name)')
+    .option('--type <type>', 'only these event types, such as run-ended or member-joined')
+    .option('--after <id>', 'start after this event id; 0 replays all retained events')
     .addHelpText('after', MORE)
     .action(showEvents);
 }
@@ -71,7 +71,7 @@ const ENDED: Readonly<Record<Extract<Event, { type: 'run-ended' }>['state'], str
   failed: 'failed',
   timed_out: 'timed out',
   cancelled: 'was cancelled',
-  lost: "was lost",
+  lost: 'was lost',
 };
 
 function describeEnd(event: Extract<Event, { type: 'run-ended' }>): string {
@@ -112,7 +112,7 @@ function describe(event: Event): string {
     case 'model-changed':
       return `model version ${event.version} is now current`;
     case 'events-missed':
-      return "some events are no longer retained on this node; \"fsched runs\" shows the state of runs";
+      return 'some events are no longer retained on this node; "fsched runs" shows the state of runs';
     case 'events-ended':
       return event.reason;
     default:

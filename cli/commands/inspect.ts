@@ -16,11 +16,11 @@ export function registerInspect(program: Command, environment: Environment): voi
     .addOption(
       new Option(
         '--token-file <file>',
-        "join token, if the local node is not a member (default: use the node key in DATA-DIR)",
+        'join token, if the local node is not a member (default: use the node key in DATA-DIR)',
       ).env('FSCHED_TOKEN_FILE'),
     )
     .addOption(
-      new Option('--data-dir <dir>', "data directory of a local node")
+      new Option('--data-dir <dir>', 'data directory of a local node')
         .env('FSCHED_DATA_DIR')
         .default(defaultDataDir(environment, readHost()), '$XDG_STATE_HOME/fsched'),
     )

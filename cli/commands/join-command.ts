@@ -15,13 +15,15 @@ secret: anyone who has it can join until the token is used up or expires.`;
 
 export function registerJoinCommand(program: Command): void {
   withApiOptions(program.command('join-command'))
-    .description("print the command that joins another machine to the cluster")
+    .description('print the command that joins another machine to the cluster')
     .addHelpText('after', MORE)
     .addOption(
-      new Option('--role <role>', "role of nodes that join with the token (default: voter)").choices(MemberRole.enum),
+      new Option('--role <role>', 'role of nodes that join with the token (default: voter)').choices(
+        MemberRole.enum,
+      ),
     )
-    .option('--uses <n>', "number of nodes that can join with the token", '1')
-    .option('--ttl <time>', "token lifetime, such as 10m or 24h", '1h')
+    .option('--uses <n>', 'number of nodes that can join with the token', '1')
+    .option('--ttl <time>', 'token lifetime, such as 10m or 24h', '1h')
     .action(tellHowToJoin);
 }
 
@@ -37,7 +39,7 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
   const through = addressesOf(members);
   const [first] = through;
   if (first === undefined)
-    throw new CliError(EXIT.FAILED, "no live member advertises an address: see \"fsched members\"");
+    throw new CliError(EXIT.FAILED, 'no live member advertises an address: see "fsched members"');
   const made = await client.post('/tokens', {
     body: {
       kind: 'join',
@@ -53,7 +55,7 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
   if (flags.json) return;
   if (isHere(first))
     note(
-      "the members advertise only loopback addresses, so this command works only on this machine; to add other machines, restart the members with --listen 0.0.0.0:8300",
+      'the members advertise only loopback addresses, so this command works only on this machine; to add other machines, restart the members with --listen 0.0.0.0:8300',
     );
   const until = expiresAt === null ? 'it is revoked' : formatMoment(expiresAt);
   const nodes = uses === null ? 'any number of nodes' : plural(uses, 'node');

@@ -13,7 +13,7 @@ toggle debug logging.`;
 
 export function registerLogLevel(program: Command): void {
   withApiOptions(program.command('log-level <level> [nodes...]'))
-    .description("set the log level of nodes (default: all live nodes)")
+    .description('set the log level of nodes (default: all live nodes)')
     .addHelpText('after', HELP)
     .action(changeLogLevel);
 }

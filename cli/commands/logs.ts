@@ -26,10 +26,10 @@ export function registerLogs(program: Command): void {
     .description("show the output of a run, or the logs of a function's direct calls")
     .option('--function <name>', 'show the recent logs of this function; -f follows them')
     .option('--request <id>', 'with --function: show only this call')
-    .option('--stderr', "print standard error instead of standard output")
+    .option('--stderr', 'print standard error instead of standard output')
     .option('--attempt <n>', 'the output of this finished attempt, counted from 1')
-    .option('-f, --follow', "follow the output until the run finishes", true)
-    .option('--no-follow', "print the output so far and exit")
+    .option('-f, --follow', 'follow the output until the run finishes', true)
+    .option('--no-follow', 'print the output so far and exit')
     .addHelpText('after', MORE)
     .action((run: string | undefined, flags: LogsFlags, command: Command) => {
       if (run !== undefined && (flags.function ?? flags.request) === undefined)
@@ -92,9 +92,13 @@ export async function copyOutput(
       if (!MENDS.has(failure.exitCode)) throw failure;
       failures += 1;
       if (failures > REATTACH_TRIES) {
-        throw new CliError(EXIT.UNREACHABLE, `the output stream was interrupted; run "fsched logs ${id}" again`, {
-          cause,
-        });
+        throw new CliError(
+          EXIT.UNREACHABLE,
+          `the output stream was interrupted; run "fsched logs ${id}" again`,
+          {
+            cause,
+          },
+        );
       }
       await new Promise((resolve) => setTimeout(resolve, REATTACH_PAUSE_MS));
     }

@@ -9,10 +9,10 @@ import { pollCluster } from './drain.ts';
 
 export function registerMembers(program: Command): void {
   const members = withStaleOption(withApiOptions(program.command('members')))
-    .description("list members with their role, health, replication lag and version")
+    .description('list members with their role, health, replication lag and version')
     .action(listMembers);
   withApiOptions(members.command('transfer [node]'))
-    .description("transfer leadership to another voter (name or peer id)")
+    .description('transfer leadership to another voter (name or peer id)')
     .action((node: string | undefined, _own: unknown, command: Command) =>
       transfer(node, command.optsWithGlobals()),
     );

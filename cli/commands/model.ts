@@ -8,17 +8,17 @@ import { note, passOn, show } from '../output.ts';
 
 export function registerModel(program: Command): void {
   const model = withApiOptions(program.command('model'))
-    .description("show the prediction model: version, scores, rollout and generosity")
+    .description('show the prediction model: version, scores, rollout and generosity')
     .action(showModel);
   withApiOptions(model.command('explain <task> <size>'))
-    .description("explain how many ways a run would get, with the measured and predicted curves")
+    .description('explain how many ways a run would get, with the measured and predicted curves')
     .addOption(maxSlowdownOption())
-    .option('--svg <file>', "write an SVG chart to this file (- for standard output)")
+    .option('--svg <file>', 'write an SVG chart to this file (- for standard output)')
     .action((task: string, size: string, _own: unknown, command: Command) =>
       explain(task, size, command.optsWithGlobals()),
     );
   withApiOptions(model.command('select <version>'))
-    .description("switch to a model version (0: the bundled model)")
+    .description('switch to a model version (0: the bundled model)')
     .action((version: string, _own: unknown, command: Command) =>
       selectVersion(version, command.optsWithGlobals()),
     );
@@ -58,7 +58,7 @@ async function save(file: string, picture: string): Promise<void> {
   try {
     await writeFile(file, picture);
   } catch (cause) {
-    throw CliError.because(EXIT.USAGE, "--svg: cannot write the chart", cause);
+    throw CliError.because(EXIT.USAGE, '--svg: cannot write the chart', cause);
   }
   note(`wrote the chart to ${file}`);
 }

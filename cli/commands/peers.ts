@@ -7,7 +7,7 @@ import { type Column, formatTable } from '../table.ts';
 
 export function registerPeers(program: Command): void {
   withApiOptions(program.command('peers'))
-    .description("list mesh peers with their role, address and last heartbeat")
+    .description('list mesh peers with their role, address and last heartbeat')
     .action(showPeers);
 }
 

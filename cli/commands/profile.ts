@@ -47,14 +47,14 @@ export function registerProfile(program: Command, environment: Environment): voi
     .command('profile <command...>')
     .usage('[options] -- <command...>')
     .showHelpAfterError(`(${SEPARATOR_HINT})`)
-    .description("profile a local command and plot how much cache it needs")
+    .description('profile a local command and plot how much cache it needs')
     .option(
       '--sizes <sizes>',
       'run once for each size, such as 1000,2000, in place of {size} or SIZE',
       parseSizes,
     )
     .option('-o, --output <file>', 'write the report to this file')
-    .option('--svg <file>', "also write an SVG chart to this file")
+    .option('--svg <file>', 'also write an SVG chart to this file')
     .option('--llc-geometry <geometry>', "ways and their size, such as 16x2MiB (default: this machine's)")
     .option('--json', 'print JSON')
     .addHelpText('after', MORE)
@@ -84,7 +84,7 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
       break;
     }
     if (status !== 0) {
-      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || "no error output"})`;
+      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || 'no error output'})`;
       note(`${label} ended with ${ending}${reason}; the profile covers the execution up to that point`);
     }
     portraits.push(portraitOf(inputSize, processes.value, cache));
@@ -130,7 +130,7 @@ async function toolOf(environment: Environment): Promise<OnePassTool> {
   if (valgrind === null)
     throw new CliError(
       EXIT.FAILED,
-      "valgrind is not installed: apt-get install valgrind gcc, or the equivalent on your system",
+      'valgrind is not installed: apt-get install valgrind gcc, or the equivalent on your system',
     );
   const { XDG_CACHE_HOME: given = '' } = environment;
   const cache = isAbsolute(given) ? given : join(homedir(), '.cache');

@@ -22,10 +22,10 @@ interface Flags {
 export function registerRecover(program: Command, environment: Environment): void {
   program
     .command('recover')
-    .description("rebuild a single-node cluster from a data directory after quorum loss")
+    .description('rebuild a single-node cluster from a data directory after quorum loss')
     .addHelpText('after', MORE)
-    .option('--data-dir <dir>', "data directory of a stopped node (default: as for \"fsched start\")")
-    .option('--yes', "apply the recovery (default: dry run)")
+    .option('--data-dir <dir>', 'data directory of a stopped node (default: as for "fsched start")')
+    .option('--yes', 'apply the recovery (default: dry run)')
     .option('--json', 'print JSON')
     .action((flags: Flags) => run(flags, environment));
 }
@@ -51,10 +51,10 @@ function describe(recovery: Recovery, isDone: boolean): readonly string[] {
   ];
   if (salvage !== null) {
     const { lastIndex: last, hadIndex: had } = salvage;
-    const known = had === null ? "the original length of the log is unknown" : `the log had ${had} entries`;
+    const known = had === null ? 'the original length of the log is unknown' : `the log had ${had} entries`;
     lines.push(
       had === last
-        ? "damaged   log files were corrupt, but no entry was lost"
+        ? 'damaged   log files were corrupt, but no entry was lost'
         : `damaged   entries after ${last} are lost; ${known}`,
     );
   }
@@ -64,12 +64,12 @@ function describe(recovery: Recovery, isDone: boolean): readonly string[] {
   if (removed.length > 0) lines.push(`removed   ${removed.map(({ name }) => name).join(', ')}`);
   return isDone
     ? [...lines, ...describeCluster(newClusterId)]
-    : [...lines, '', "Nothing was changed. With --yes this node becomes a single-node cluster."];
+    : [...lines, '', 'Nothing was changed. With --yes this node becomes a single-node cluster.'];
 }
 
 export const describeCluster = (id: string): readonly string[] => [
   '',
   `The node is now a single-node cluster with id ${id}.`,
-  "Start it without --join. Add other nodes with \"fsched token create --join\" and",
+  'Start it without --join. Add other nodes with "fsched token create --join" and',
   'empty data directories.',
 ];

@@ -24,9 +24,9 @@ interface Flags {
 export function registerRestore(program: Command, environment: Environment): void {
   program
     .command('restore <file>')
-    .description("create a new cluster from a backup")
+    .description('create a new cluster from a backup')
     .addHelpText('after', MORE)
-    .option('--data-dir <dir>', "empty or new data directory (default: as for \"fsched start\")")
+    .option('--data-dir <dir>', 'empty or new data directory (default: as for "fsched start")')
     .option('--json', 'print JSON')
     .action((file: string, flags: Flags) => run(file, flags, environment));
 }
@@ -47,7 +47,7 @@ function describe(restored: Restored, dataDir: string): readonly string[] {
     `taken     ${formatMoment(new Date(takenAtMs).toISOString())}`,
     `contains  ${plural(tasks, 'task')} and ${plural(runs, 'run')}`,
     ...describeGaps(restored),
-    "tokens    any revoked after the backup are valid again: see \"fsched token list\"",
+    'tokens    any revoked after the backup are valid again: see "fsched token list"',
     `directory ${dataDir}`,
     ...describeCluster(newClusterId),
   ];

@@ -32,14 +32,14 @@ Example:
 
 export function registerRun(program: Command): void {
   withExecuteOptions(program.command('run <task> [size]'))
-    .description("run a benchmarked task and wait for its result")
+    .description('run a benchmarked task and wait for its result')
     .option('--event <json>', 'the event or parameters: JSON, @FILE or @-')
     .addOption(outputDirOption())
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
     .option('--unmeasured', "run even if the task's cache need is unknown, with an equal share of the cache")
-    .option('--idempotency-key <key>', "repeating the key returns the same run")
+    .option('--idempotency-key <key>', 'repeating the key returns the same run')
     .addHelpText('after', MORE)
     .action(run);
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
-import { timesOf } from '../../node/present/run-times.ts';
 import { describeMode } from '../../node/present/mode-text.ts';
+import { timesOf } from '../../node/present/run-times.ts';
 import { describeReceipt } from '../../node/present/slowdown-text.ts';
 import { describeRace } from '../../node/present/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
@@ -16,11 +16,11 @@ import { type Column, formatPairs, formatTable, type Pair } from '../table.ts';
 
 export function registerRuns(program: Command): void {
   const runs = withStaleOption(withApiOptions(program.command('runs [run]')))
-    .description("list runs, newest first, or show one run")
+    .description('list runs, newest first, or show one run')
     .option('--state <state>', 'only runs in this state, such as queued, running or failed')
     .option('--task <task>', 'only runs of this task')
     .option('--search <words>', 'only runs whose id, function, node or error matches every word')
-    .option('--limit <n>', 'at most this many', '20')
+    .option('--limit <n>', 'maximum number of entries to list', '20')
     .action(showRuns);
   withStaleOption(withApiOptions(runs.command('show <run>')))
     .description("show a run's placement, cache allocation and estimated slowdown")
@@ -64,7 +64,7 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
     note(`${page.unsearched} older runs were not searched; add --task or --state to search further back`);
   const nameOf = flags.json || page.runs.length === 0 ? String : await nodeNames(client);
   show(flags, page, ({ runs, total }) => {
-    if (runs.length === 0) return ["no matching runs: start one with \"fsched run TASK SIZE\""];
+    if (runs.length === 0) return ['no matching runs: start one with "fsched run TASK SIZE"'];
     return [...formatTable(runs, columnsOf(nameOf)), ...tellMore(total, runs.length)];
   });
 }
@@ -86,18 +86,18 @@ function describe(run: RunDetail): readonly Pair[] {
     ['command', run.command],
     ['input size', String(run.input_size)],
     ['node', run.node === null ? 'none yet' : `${run.node}, LLC domain ${run.domain}`],
-    ...(run.node_reason ? [["node reason", run.node_reason] as const] : []),
+    ...(run.node_reason ? [['node reason', run.node_reason] as const] : []),
     ['ways', describeWays(run)],
     ['attempts', String(run.attempts)],
     ...describeAttempts(run),
     ...(run.waits === null ? [] : [['waits', describeWait(run.waits)] as const]),
     ...(run.waits?.turn_in_seconds
-      ? [["expected start", `in about ${formatSeconds(run.waits.turn_in_seconds)}`] as const]
+      ? [['expected start', `in about ${formatSeconds(run.waits.turn_in_seconds)}`] as const]
       : []),
     ...(run.tenant === 'default' ? [] : [['tenant', run.tenant] as const]),
     ...(run.priority === 0 ? [] : [['priority', String(run.priority)] as const]),
     ...(run.retried === 0 ? [] : [['retried', `${run.retried} times after its program failed`] as const]),
-    ...(run.rival_of ? [["speculative for", run.rival_of] as const] : []),
+    ...(run.rival_of ? [['speculative for', run.rival_of] as const] : []),
     ...(run.race ? [['speculation', describeRace(run.race)] as const] : []),
     ...(run.requires.length === 0 ? [] : [['requires', run.requires.join(', ')] as const]),
     ...describeNeeds(run),
@@ -107,15 +107,15 @@ function describe(run: RunDetail): readonly Pair[] {
     ['started', run.started_at ?? 'not yet'],
     ['finished', run.finished_at ?? 'not yet'],
   ];
-  if (run.secrets.length > 0) pairs.push(["run secrets", run.secrets.join(', ')]);
+  if (run.secrets.length > 0) pairs.push(['run secrets', run.secrets.join(', ')]);
   if (result && result.exit_status !== null) pairs.push(['exit status', String(result.exit_status)]);
-  if (result?.warm) pairs.push(['start', "warm (pre-started process)"]);
+  if (result?.warm) pairs.push(['start', 'warm (pre-started process)']);
   if (result?.usage) pairs.push(...describeUsage(result.usage));
-  if (run.choice !== null) pairs.push(["prediction", describeChoice(run.choice)]);
+  if (run.choice !== null) pairs.push(['prediction', describeChoice(run.choice)]);
   // Nodes of older versions don't tell.
   if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
-  if (run.spread) pairs.push(['spread', "across nodes with free capacity"]);
-  if (run.ways_reason) pairs.push(["ways reason", run.ways_reason]);
+  if (run.spread) pairs.push(['spread', 'across nodes with free capacity']);
+  if (run.ways_reason) pairs.push(['ways reason', run.ways_reason]);
   const receipt = run.receipt && describeReceipt(run.receipt);
   if (receipt) pairs.push(['alone', receipt.alone], ['sharing cost', receipt.cost]);
   if (result?.enforcement_reason) pairs.push(['enforcement', result.enforcement_reason]);
@@ -135,7 +135,7 @@ function describeWays({ ways, result }: RunDetail): string {
   const held = `${ways}${result?.enforcement ? ` (${result.enforcement})` : ''}`;
   const usual = result?.usual_ways ?? null;
   if (usual === null) return held;
-  return `${held}; ${usual === 0 ? "intermittently more" : `${usual} for most of its time`}, using spare ways`;
+  return `${held}; ${usual === 0 ? 'intermittently more' : `${usual} for most of its time`}, using spare ways`;
 }
 
 export const describeWait = ({ ahead, why }: NonNullable<RunDetail['waits']>): string =>
@@ -151,15 +151,15 @@ function describeUsage(usage: NonNullable<Result['usage']>): Pair[] {
 
 function describeCacheUse(use: NonNullable<Result['cache_use']>): Pair[] {
   const counters = [
-    ["cache occupancy", use.occupancy_bytes, ''],
+    ['cache occupancy', use.occupancy_bytes, ''],
     ['bandwidth', use.bandwidth_bytes_per_second, '/s'],
-    ["local bandwidth", use.local_bandwidth_bytes_per_second, '/s'],
+    ['local bandwidth', use.local_bandwidth_bytes_per_second, '/s'],
   ] as const;
   return counters.map(([name, counter, per]) => {
     const show = (value: number) => formatBytes(value) + per;
     const told =
       counter && `peak ${show(counter.peak)}, mean ${show(counter.mean)}, last ${show(counter.last)}`;
-    return [name, told ?? "not measured on this node"] as const;
+    return [name, told ?? 'not measured on this node'] as const;
   });
 }
 

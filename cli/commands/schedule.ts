@@ -34,42 +34,43 @@ Example:
 
 export function registerSchedule(program: Command): void {
   const schedule = withStaleOption(withApiOptions(program.command('schedule')))
-    .description("manage cron schedules")
+    .description('manage cron schedules')
     .action((flags: ApiFlags) => list(flags));
   withRecurringOptions(withApiOptions(schedule.command('add <name> <function>')))
-    .description("run a function on a cron schedule")
+    .description('run a function on a cron schedule')
     .requiredOption('--cron <cron>', "cron expression, such as '*/5 * * * *'")
-    .option('--timezone <zone>', "time zone of --cron, such as Europe/Berlin (default: UTC)")
-    .option('--input-size <n>', "input size of each run")
-    .option('--parameters <json>', "parameters of each run, as for submit")
+    .option('--timezone <zone>', 'time zone of --cron, such as Europe/Berlin (default: UTC)')
+    .option('--input-size <n>', 'input size of each run')
+    .option('--parameters <json>', 'parameters of each run, as for submit')
     .addOption(raceOption())
     .addOption(maxSlowdownOption())
     .addOption(
-      new Option('--missed <which>', "which missed occurrences to run (default: once)").choices(
-        Missed.enum,
-      ),
+      new Option('--missed <which>', 'which missed occurrences to run (default: once)').choices(Missed.enum),
     )
     .addOption(
-      new Option('--overlap <how>', "what to do if the previous run has not finished (default: allow)").choices(Overlap.enum),
+      new Option(
+        '--overlap <how>',
+        'what to do if the previous run has not finished (default: allow)',
+      ).choices(Overlap.enum),
     )
     .addHelpText('after', MORE)
     .action((name: string, functionName: string, _own: unknown, command: Command) =>
       add(name, functionName, command.optsWithGlobals()),
     );
   withStaleOption(withApiOptions(schedule.command('list')))
-    .description("list schedules and their next run times")
+    .description('list schedules and their next run times')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withStaleOption(withApiOptions(schedule.command('show <name>')))
-    .description("show a schedule with its last run and last skipped occurrence")
+    .description('show a schedule with its last run and last skipped occurrence')
     .action((name: string, _own: unknown, command: Command) => showOne(name, command.optsWithGlobals()));
   withApiOptions(schedule.command('pause <name>'))
-    .description("stop creating runs until the schedule is resumed")
+    .description('stop creating runs until the schedule is resumed')
     .action((name: string, _own: unknown, command: Command) => pause(name, true, command.optsWithGlobals()));
   withApiOptions(schedule.command('resume <name>'))
-    .description("resume a schedule at its next occurrence")
+    .description('resume a schedule at its next occurrence')
     .action((name: string, _own: unknown, command: Command) => pause(name, false, command.optsWithGlobals()));
   withApiOptions(schedule.command('delete <name>'))
-    .description("delete a schedule; its existing runs remain")
+    .description('delete a schedule; its existing runs remain')
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
@@ -87,7 +88,10 @@ interface AddFlags extends ApiFlags, UrgencyFlags {
 async function add(name: string, functionName: string, flags: AddFlags): Promise<void> {
   const { cron, timezone, inputSize, parameters, maxSlowdown, missed, overlap } = flags;
   if (inputSize !== undefined && parameters !== undefined)
-    throw new CliError(EXIT.USAGE, "--input-size cannot be combined with --parameters: put it in the parameters, as {\"input_size\": 1000}");
+    throw new CliError(
+      EXIT.USAGE,
+      '--input-size cannot be combined with --parameters: put it in the parameters, as {"input_size": 1000}',
+    );
   const request: ScheduleRequest = {
     ...urgencyOf(flags),
     name,
@@ -126,7 +130,7 @@ async function list(flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).get('/schedules');
   show(flags, answer, ({ schedules }) =>
     schedules.length === 0
-      ? ["no schedules: \"fsched schedule add NAME FUNCTION --cron CRON\" creates one"]
+      ? ['no schedules: "fsched schedule add NAME FUNCTION --cron CRON" creates one']
       : formatTable(schedules, withTenantColumn(schedules, COLUMNS)),
   );
 }

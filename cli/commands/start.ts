@@ -36,7 +36,7 @@ Examples:
 
 export function registerStart(program: Command, environment: Environment): void {
   withNodeOptions(program.command('start'))
-    .description("start a node in the foreground")
+    .description('start a node in the foreground')
     .addHelpText('after', MORE)
     .action((flags: NodeFlags) => start(flags, environment));
 }
@@ -140,9 +140,9 @@ async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>
   if (next === null) return;
   const { changed, needRestart } = daemon.configure(next);
   if (changed.logLevel !== undefined) logger.level = changed.logLevel;
-  logger.info({ changed }, "configuration reloaded");
+  logger.info({ changed }, 'configuration reloaded');
   if (needRestart.length > 0)
-    logger.warn({ needRestart }, "some configuration changes take effect only after a restart");
+    logger.warn({ needRestart }, 'some configuration changes take effect only after a restart');
 }
 
 /** The daemon is most of the program, so only this command loads it. */

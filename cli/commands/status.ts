@@ -10,7 +10,7 @@ import { formatPairs, type Pair } from '../table.ts';
 
 export function registerStatus(program: Command): void {
   withStaleOption(withApiOptions(program.command('status')))
-    .description("show a cluster summary: master, health, members and free ways")
+    .description('show a cluster summary: master, health, members and free ways')
     .action(showStatus);
 }
 

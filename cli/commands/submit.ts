@@ -48,7 +48,7 @@ export function registerSubmit(program: Command): void {
   withUrgencyOptions(
     withApiOptions(withFileOptions(program.command('submit <function> [parameters]')), { patient: true }),
   )
-    .description("queue a run of a function with JSON parameters; prints the run id")
+    .description('queue a run of a function with JSON parameters; prints the run id')
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
@@ -61,9 +61,9 @@ export function registerSubmit(program: Command): void {
     )
     .option('--array <range>', 'a run for each number of FIRST-LAST[:STEP], as array_index in PARAMETERS')
     .option('--detach', 'with --array or --batch: print only the array id, without waiting for the queue')
-    .option('--wait <time>', "wait up to this long for the result, such as 60s")
+    .option('--wait <time>', 'wait up to this long for the result, such as 60s')
     .addOption(outputDirOption())
-    .option('--idempotency-key <key>', "repeating the key returns the same run or array")
+    .option('--idempotency-key <key>', 'repeating the key returns the same run or array')
     .addHelpText('after', MORE)
     .action(submit);
 }
@@ -141,10 +141,10 @@ async function submitAll(name: string, parameters: string | undefined, flags: Su
   if (flags.wait !== undefined)
     throw new CliError(
       EXIT.USAGE,
-      "--batch and --array cannot be combined with --wait; use --detach, then \"fsched array wait ID\"",
+      '--batch and --array cannot be combined with --wait; use --detach, then "fsched array wait ID"',
     );
   if (batch !== undefined && (parameters ?? array) !== undefined)
-    throw new CliError(EXIT.USAGE, "--batch cannot be combined with PARAMETERS or --array");
+    throw new CliError(EXIT.USAGE, '--batch cannot be combined with PARAMETERS or --array');
   if (batch === '-' && flags.secret?.some((secret) => secret.endsWith('=-')))
     throw new CliError(EXIT.USAGE, '--batch and --secret cannot both read standard input');
   const source =

@@ -49,7 +49,7 @@ async function bundle(given: string | undefined, { json, ...flags }: Flags, envi
   const archive = await pack(files, (text) => redactor.redact(text));
   const file = given ?? `fsched-support-${new Date().toISOString().replace(/\D/g, '').slice(0, 14)}.tar.gz`;
   await writeFile(file, archive, { mode: 0o600, flag: 'wx' }).catch((cause: unknown) => {
-    throw CliError.because(EXIT.FAILED, "cannot write the archive", cause);
+    throw CliError.because(EXIT.FAILED, 'cannot write the archive', cause);
   });
   show({ json }, { file, size: archive.length, files: Object.keys(files), missing }, () => [
     `wrote ${file} (${formatBytes(archive.length)}): ${plural(Object.keys(files).length, 'file')}, with this node's secrets redacted`,

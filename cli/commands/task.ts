@@ -34,33 +34,28 @@ import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '.
 import { checkReadable, throughElections } from '../upload.ts';
 
 export function registerTask(program: Command): void {
-  const task = program
-    .command('task')
-    .description("manage tasks (uploaded programs and function versions)");
+  const task = program.command('task').description('manage tasks (uploaded programs and function versions)');
   withSettingsOptions(withNeedsOptions(withApiOptions(task.command('upload <file>'), { patient: true })))
     .description('upload a file; prints the id of the new task')
     .option('--name <name>', "function name for submit (default: the file's name without extension)")
-    .option('--command <command>', "command that starts the file (default: by its extension or #! line)")
-    .option(
-      '--entry <path>',
-      "program to start inside an archive (.tar, .tar.gz, .tgz, .zip)",
-    )
-    .option('--warm <n>', "pre-warmed interpreters on each node that recently ran the task (default: 0)")
-    .option('--max-running <n>', "concurrency limit of the function in the cluster (default: unchanged)")
+    .option('--command <command>', 'command that starts the file (default: by its extension or #! line)')
+    .option('--entry <path>', 'program to start inside an archive (.tar, .tar.gz, .tgz, .zip)')
+    .option('--warm <n>', 'pre-warmed interpreters on each node that recently ran the task (default: 0)')
+    .option('--max-running <n>', 'concurrency limit of the function in the cluster (default: unchanged)')
     .addOption(secretOption())
     .action(upload);
   withStaleOption(withApiOptions(task.command('list')))
-    .description("list tasks, newest first")
-    .option('--limit <n>', "maximum number of entries to list", '100')
+    .description('list tasks, newest first')
+    .option('--limit <n>', 'maximum number of entries to list', '100')
     .action(list);
   withStaleOption(withApiOptions(task.command('show <task>')))
-    .description("show a task and its profiles (id, id prefix, NAME or NAME@VERSION)")
+    .description('show a task and its profiles (id, id prefix, NAME or NAME@VERSION)')
     .action(showTask);
   withApiOptions(task.command('limit <task> <runs>'))
     .description("set a function's cluster-wide concurrency limit (a number, or none)")
     .action(limitTask);
   withApiOptions(task.command('delete <task>'))
-    .description("delete a task and its profiles; its finished runs remain")
+    .description('delete a task and its profiles; its finished runs remain')
     .option('--force', "cancel the task's unfinished runs (default: fail if there are any)")
     .action(deleteTask);
 }
@@ -108,7 +103,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   const answer = await firstTasks(makeClient(flags), wholeNumber('--limit', flags.limit));
   show(flags, answer, ({ tasks, total }) =>
     tasks.length === 0
-      ? ["no tasks yet: \"fsched task upload FILE\" creates one"]
+      ? ['no tasks yet: "fsched task upload FILE" creates one']
       : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...tellMore(total, tasks.length)],
   );
 }
@@ -125,7 +120,7 @@ async function showTask(wanted: string, flags: ApiFlags): Promise<void> {
 }
 
 const saysLimit = ({ max_running: most }: Task): string =>
-  most === null ? "no concurrency limit" : `${most} runs at a time`;
+  most === null ? 'no concurrency limit' : `${most} runs at a time`;
 
 async function limitTask(wanted: string, runs: string, flags: ApiFlags): Promise<void> {
   const parsed = readInteger(runs);
@@ -161,13 +156,13 @@ const describe = (task: TaskDetail): readonly string[] => [
       : [['starts', `${task.entry} in the archive`] as const]),
     ...Object.entries(task.environment).map(([name, value]) => ['variable', `${name}=${value}`] as const),
     ...(task.secrets.length === 0 ? [] : [['secrets', task.secrets.join(', ')] as const]),
-    ...(task.warm === 0 ? [] : [["warm pool", `${task.warm} on each node that ran it recently`] as const]),
-    ...(task.max_running === null ? [] : [["run limit", saysLimit(task)] as const]),
+    ...(task.warm === 0 ? [] : [['warm pool', `${task.warm} on each node that ran it recently`] as const]),
+    ...(task.max_running === null ? [] : [['run limit', saysLimit(task)] as const]),
     ...describeFunction(task),
     ...describeNeeds(task),
     ['created', task.created_at],
   ]),
   ...(task.drift === null ? [] : ['', ...wrap(`Since ${task.drift.since} ${task.drift.message}.`)]),
-  ...(task.profiles.length === 0 ? ["never benchmarked: run \"fsched benchmark TASK SIZE\""] : []),
+  ...(task.profiles.length === 0 ? ['never benchmarked: run "fsched benchmark TASK SIZE"'] : []),
   ...task.profiles.flatMap((profile) => ['', ...describeProfile(profile)]),
 ];

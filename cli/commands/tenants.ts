@@ -17,23 +17,23 @@ Example:
 
 export function registerTenants(program: Command): void {
   const tenants = withApiOptions(program.command('tenants'))
-    .description("manage tenants and their quotas")
+    .description('manage tenants and their quotas')
     .addHelpText('after', MORE)
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(tenants.command('list'))
-    .description("list tenants with their quotas and usage")
+    .description('list tenants with their quotas and usage')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withRetentionOptions(withApiOptions(tenants.command('set <name>')))
-    .description("create a tenant, or update the given settings")
-    .option('--weight <n>', "fair-share weight (1 for a new tenant)")
-    .option('--runs <limit>', "maximum concurrent runs")
-    .option('--ways <limit>', "maximum ways allocated at a time")
-    .option('--way-seconds <limit>', "maximum way-seconds per day (UTC)")
-    .option('--queued <limit>', "maximum queued runs")
-    .option('--stored <limit>', "storage quota for files, such as 2GiB")
+    .description('create a tenant, or update the given settings')
+    .option('--weight <n>', 'fair-share weight (1 for a new tenant)')
+    .option('--runs <limit>', 'maximum concurrent runs')
+    .option('--ways <limit>', 'maximum ways allocated at a time')
+    .option('--way-seconds <limit>', 'maximum way-seconds per day (UTC)')
+    .option('--queued <limit>', 'maximum queued runs')
+    .option('--stored <limit>', 'storage quota for files, such as 2GiB')
     .action((name: string, _own: unknown, command: Command) => set(name, command.optsWithGlobals()));
   withApiOptions(tenants.command('delete <name>'))
-    .description("delete a tenant that has no sub-tenants, tasks or runs")
+    .description('delete a tenant that has no sub-tenants, tasks or runs')
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 

@@ -29,30 +29,32 @@ Examples:
 
 export function registerToken(program: Command): void {
   const token = withApiOptions(program.command('token'))
-    .description("manage API tokens and join tokens")
+    .description('manage API tokens and join tokens')
     .addHelpText('after', MORE)
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(token.command('create'))
-    .description("create a token and print it; it is shown only once")
-    .option('--join', "create a join token (default: an API token)")
+    .description('create a token and print it; it is shown only once')
+    .option('--join', 'create a join token (default: an API token)')
     .option('--aws', 'print credentials for AWS Lambda clients')
-    .option('--name <name>', "display name of the token")
-    .addOption(new Option('--scope <scope>', "permissions of the token (default: submit)").choices(SCOPES))
+    .option('--name <name>', 'display name of the token')
+    .addOption(new Option('--scope <scope>', 'permissions of the token (default: submit)').choices(SCOPES))
     .addOption(
-      new Option('--role <role>', "role of nodes that join with the token (default: voter)").choices(MemberRole.enum),
+      new Option('--role <role>', 'role of nodes that join with the token (default: voter)').choices(
+        MemberRole.enum,
+      ),
     )
-    .option('--of <tenant>', "restrict the token to this tenant (default: all tenants)")
-    .option('--uses <n>', "number of nodes that can join, or unlimited (default: 1)")
-    .option('--ttl <time>', "token lifetime, such as 24h or 90d, or never")
+    .option('--of <tenant>', 'restrict the token to this tenant (default: all tenants)')
+    .option('--uses <n>', 'number of nodes that can join, or unlimited (default: 1)')
+    .option('--ttl <time>', 'token lifetime, such as 24h or 90d, or never')
     .action((_own: unknown, command: Command) => create(command.optsWithGlobals()));
   withApiOptions(token.command('list'))
-    .description("list tokens, newest first, without their secrets")
+    .description('list tokens, newest first, without their secrets')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withApiOptions(token.command('revoke <id>'))
-    .description("revoke a token (id or id prefix)")
+    .description('revoke a token (id or id prefix)')
     .action((id: string, _own: unknown, command: Command) => revoke(id, command.optsWithGlobals()));
   withApiOptions(token.command('rotate <id>'))
-    .description("replace a token with a new one that has the same properties")
+    .description('replace a token with a new one that has the same properties')
     .action((id: string, _own: unknown, command: Command) => rotate(id, command.optsWithGlobals()));
 }
 
@@ -72,7 +74,7 @@ async function create(flags: CreateFlags): Promise<void> {
   const foreign = join ? { '--scope': scope, '--of': of, '--aws': aws } : { '--role': role, '--uses': uses };
   for (const [flag, value] of Object.entries(foreign)) {
     if (value === undefined) continue;
-    const advice = join ? "omit it, or omit --join" : "add --join";
+    const advice = join ? 'omit it, or omit --join' : 'add --join';
     throw new CliError(EXIT.USAGE, `${flag} does not apply to this kind of token: ${advice}`);
   }
   const body: TokenRequest = {
@@ -94,7 +96,9 @@ export function secondsOf(ttl: string): number {
   if (readNumber(ttl).ok) throw usage(`missing unit: use ${ttl}h or ${ttl}d, or never`);
   const parsed = parseDuration(60_000, 3_650 * 86_400_000)(ttl);
   if (!parsed.ok)
-    throw usage(`expected a duration from 1m to 3650d such as 24h or 90d, or never, not ${JSON.stringify(ttl)}`);
+    throw usage(
+      `expected a duration from 1m to 3650d such as 24h or 90d, or never, not ${JSON.stringify(ttl)}`,
+    );
   warnIfAmbiguous('--ttl', 'TIME', ttl, parsed.value);
   return Math.round(parsed.value / 1000);
 }
@@ -139,7 +143,7 @@ const fetchTokens = (flags: ApiFlags) => makeClient(flags).get('/tokens');
 
 async function list(flags: ApiFlags): Promise<void> {
   show(flags, await fetchTokens(flags), ({ tokens }) =>
-    tokens.length === 0 ? ["no tokens: \"fsched token create\" creates one"] : formatTable(tokens, COLUMNS),
+    tokens.length === 0 ? ['no tokens: "fsched token create" creates one'] : formatTable(tokens, COLUMNS),
   );
 }
 
@@ -159,7 +163,7 @@ async function find(wanted: string, flags: ApiFlags): Promise<Token> {
   if (/^fs[aj]_/.test(wanted))
     throw new CliError(
       EXIT.USAGE,
-      "ID: expected the token's id, not its secret; \"fsched token list\" lists them",
+      'ID: expected the token\'s id, not its secret; "fsched token list" lists them',
     );
   const { tokens } = await fetchTokens(flags);
   const exact = tokens.find(({ id }) => id === wanted);

@@ -10,8 +10,8 @@ file or pipe, it prints one snapshot.`;
 
 export function registerTop(program: Command, environment: Environment): void {
   withApiOptions(program.command('top'))
-    .description("monitor nodes, caches, tenants and runs interactively")
-    .option('--once', "print one snapshot and exit")
+    .description('monitor nodes, caches, tenants and runs interactively')
+    .option('--once', 'print one snapshot and exit')
     .addHelpText('after', MORE)
     .action((flags: TopFlags) => top(flags, mayColour(environment)));
 }

@@ -21,21 +21,21 @@ the default tenant.`;
 
 export function registerWebhook(program: Command): void {
   const webhook = withStaleOption(withApiOptions(program.command('webhook')))
-    .description("manage webhooks for finished runs")
+    .description('manage webhooks for finished runs')
     .action((flags: ApiFlags) => list(flags));
   withApiOptions(webhook.command('add <name> <url>'))
-    .description("create a webhook that posts finished runs to a URL")
-    .requiredOption('--secret-file <file>', "file with the signing secret, in base64")
-    .option('--function <function>', "only runs of this function (default: all)")
+    .description('create a webhook that posts finished runs to a URL')
+    .requiredOption('--secret-file <file>', 'file with the signing secret, in base64')
+    .option('--function <function>', 'only runs of this function (default: all)')
     .addHelpText('after', MORE)
     .action((name: string, url: string, _own: unknown, command: Command) =>
       add(name, url, command.optsWithGlobals()),
     );
   withStaleOption(withApiOptions(webhook.command('list')))
-    .description("list webhooks and their delivery failures")
+    .description('list webhooks and their delivery failures')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
   withApiOptions(webhook.command('delete <name>'))
-    .description("delete a webhook")
+    .description('delete a webhook')
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
@@ -56,13 +56,11 @@ async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
 
 async function add(name: string, url: string, flags: AddFlags): Promise<void> {
   const secret = await readSmallFile(flags.secretFile).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, "--secret-file cannot be read", cause);
+    throw CliError.because(EXIT.USAGE, '--secret-file cannot be read', cause);
   });
   const body: WebhookRequest = { name, url, function_name: flags.function, secret: secret.trim() };
   const client = await webhookClient(flags);
-  show(flags, await client.post('/webhooks', { body }), () => [
-    `webhook ${name} created`,
-  ]);
+  show(flags, await client.post('/webhooks', { body }), () => [`webhook ${name} created`]);
 }
 
 const COLUMNS: readonly Column<Webhook>[] = [
@@ -84,7 +82,7 @@ async function list(flags: ApiFlags): Promise<void> {
   const columns = answer.webhooks.some(({ tenant }) => tenant) ? [...COLUMNS, TENANT_COLUMN] : COLUMNS;
   show(flags, answer, ({ webhooks }) =>
     webhooks.length === 0
-      ? ["no webhooks: \"fsched webhook add NAME URL --secret-file FILE\" creates one"]
+      ? ['no webhooks: "fsched webhook add NAME URL --secret-file FILE" creates one']
       : [...formatTable(webhooks, columns), ...webhooks.flatMap(complaints)],
   );
 }

@@ -30,11 +30,11 @@ rather than with RECORDED.`;
 
 export function registerWhatIf(program: Command): void {
   withApiOptions(program.command('what-if'))
-    .description("replay finished runs to estimate queue times with other nodes or policies")
-    .option('--add-node <waysxcpus>', "add a node, such as 16x8; repeatable", takeNode)
-    .option('--remove-node <name>', "remove this node; repeatable", takeName)
-    .option('--more-ways <n>', "add N ways to each cache; a negative N removes ways", takeWays)
-    .addOption(new Option('--policy <name>', "use this scheduling policy").choices(Object.keys(POLICIES)))
+    .description('replay finished runs to estimate queue times with other nodes or policies')
+    .option('--add-node <waysxcpus>', 'add a node, such as 16x8; repeatable', takeNode)
+    .option('--remove-node <name>', 'remove this node; repeatable', takeName)
+    .option('--more-ways <n>', 'add N ways to each cache; a negative N removes ways', takeWays)
+    .addOption(new Option('--policy <name>', 'use this scheduling policy').choices(Object.keys(POLICIES)))
     .addHelpText('after', MORE)
     .action(whatIf);
 }
@@ -54,7 +54,10 @@ interface WhatIfFlags extends ApiFlags {
 function takeNode(written: string, before: readonly Size[] = []): readonly Size[] {
   const [, ways = 0, cpus = 0] = (/^(\d{1,3})x(\d{1,4})$/.exec(written) ?? []).map(Number);
   if (ways < 1 || ways > MAX_WAYS || cpus < 1)
-    throw new CliError(EXIT.USAGE, `--add-node: expected WAYSxCPUS, such as 16x8, with 1 to ${MAX_WAYS} ways`);
+    throw new CliError(
+      EXIT.USAGE,
+      `--add-node: expected WAYSxCPUS, such as 16x8, with 1 to ${MAX_WAYS} ways`,
+    );
   return [...before, { ways, cpus }];
 }
 
@@ -71,7 +74,7 @@ async function whatIf(flags: WhatIfFlags): Promise<void> {
   const { runs } = await pageOfRuns(client, { limit: MAX_KEPT_RUNS });
   const past = runs.toReversed().flatMap(pastOf);
   if (past.length === 0)
-    throw new CliError(EXIT.NOT_FOUND, "no run has finished yet, so there is nothing to replay");
+    throw new CliError(EXIT.NOT_FOUND, 'no run has finished yet, so there is nothing to replay');
   const now = members.flatMap(domainsOf);
   const then = changed(now, members, flags);
   const rules = await rulesOf(client, members);
@@ -116,13 +119,13 @@ function summary({ waitsMs, tenantWaitsMs, unplaced, lastsMs, waysInUse }: Repla
 
 type Row = readonly [name: string, value: (summary: Summary) => string, isRecorded: boolean];
 const ROWS: readonly Row[] = [
-  ["mean wait", (each) => formatSeconds(each.mean_wait_seconds), true],
-  ["median wait", (each) => formatSeconds(each.median_wait_seconds), true],
-  ["p95 wait", (each) => formatSeconds(each.p95_wait_seconds), true],
-  ["maximum wait", (each) => formatSeconds(each.longest_wait_seconds), true],
-  ["makespan", (each) => formatSeconds(each.lasts_seconds), false],
+  ['mean wait', (each) => formatSeconds(each.mean_wait_seconds), true],
+  ['median wait', (each) => formatSeconds(each.median_wait_seconds), true],
+  ['p95 wait', (each) => formatSeconds(each.p95_wait_seconds), true],
+  ['maximum wait', (each) => formatSeconds(each.longest_wait_seconds), true],
+  ['makespan', (each) => formatSeconds(each.lasts_seconds), false],
   ['ways in use', (each) => `${Math.round(100 * each.ways_in_use)} %`, false],
-  ["unschedulable", (each) => String(each.never_placed), false],
+  ['unschedulable', (each) => String(each.never_placed), false],
 ];
 
 /** Of those with the most runs, where there are several: an order that costs all nothing may cost one of them much. */
@@ -153,8 +156,8 @@ function describe({ runs, recorded, replayed, otherwise }: Answer, flags: WhatIf
       : [{ title: 'SCENARIO', value: ([, value]: Row) => value(otherwise), align: 'right' } as const]),
   ];
   const hint = isSame
-    ? "This replay uses the current nodes. Try a scenario with --add-node, --remove-node, --more-ways or --policy."
-    : "Compare SCENARIO with REPLAYED: each run keeps its recorded duration, whatever its ways and CPU.";
+    ? 'This replay uses the current nodes. Try a scenario with --add-node, --remove-node, --more-ways or --policy.'
+    : 'Compare SCENARIO with REPLAYED: each run keeps its recorded duration, whatever its ways and CPU.';
   return [...formatTable([...ROWS, ...tenantRows(replayed)], columns), '', ...wrap(hint)];
 }
 

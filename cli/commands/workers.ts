@@ -8,13 +8,13 @@ import { type Column, formatTable } from '../table.ts';
 
 export function registerWorkers(program: Command): void {
   const workers = withStaleOption(withApiOptions(program.command('workers')))
-    .description("list, add or remove nodes; shows CPUs, memory, load and cache")
+    .description('list, add or remove nodes; shows CPUs, memory, load and cache')
     .action(listWorkers);
   withApiOptions(workers.command('add <host>'))
-    .description("invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)")
+    .description('invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)')
     .action((host: string, _own: unknown, command: Command) => addWorker(host, command.optsWithGlobals()));
   withApiOptions(workers.command('remove <id>'))
-    .description("remove a node from the cluster (name, peer id or id prefix)")
+    .description('remove a node from the cluster (name, peer id or id prefix)')
     .action((id: string, _own: unknown, command: Command) => removeWorker(id, command.optsWithGlobals()));
 }
 

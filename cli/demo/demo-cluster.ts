@@ -58,7 +58,7 @@ export class DemoCluster implements AsyncDisposable {
   async startJoining(node: DemoNode): Promise<void> {
     const through = this.up.find((candidate) => candidate !== node)?.ready.mesh[0];
     const [first] = this.nodes;
-    if (through === undefined || first === undefined) throw new Error("no live node to join through");
+    if (through === undefined || first === undefined) throw new Error('no live node to join through');
     await node.start(['--join', through, '--token-file', this.tokenFile]);
   }
 
@@ -92,7 +92,7 @@ export class DemoCluster implements AsyncDisposable {
   async follower(): Promise<DemoNode> {
     const { master } = await this.agreedMaster();
     const follower = this.up.find((node) => node !== master);
-    if (follower === undefined) throw new Error("only the master is up");
+    if (follower === undefined) throw new Error('only the master is up');
     return follower;
   }
 

@@ -66,7 +66,7 @@ export class DemoNode {
     const { flags, environment } = this.#options;
     const own = ['start', '--name', this.name, '--data-dir', this.dataDir, ...flags, ...more];
     const program = process.argv[1];
-    if (program === undefined) throw new Error("the demo cannot locate the fsched executable");
+    if (program === undefined) throw new Error('the demo cannot locate the fsched executable');
     // The environment of this shell is meant for one node, not for three.
     const env = Object.fromEntries(
       Object.entries(environment).filter(([variable]) => !variable.startsWith('FSCHED_')),
@@ -84,7 +84,7 @@ export class DemoNode {
 
   async #awaitReady(child: ChildProcess): Promise<Ready> {
     const signal = AbortSignal.timeout(READY_WITHIN_MS);
-    const ended = once(child, 'exit', { signal }).then(() => Promise.reject(new Error("it exited")));
+    const ended = once(child, 'exit', { signal }).then(() => Promise.reject(new Error('it exited')));
     try {
       if (child.stdout === null) throw new Error('it has no standard output');
       const line = once(createInterface({ input: child.stdout }), 'line', { signal });

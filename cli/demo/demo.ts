@@ -45,7 +45,7 @@ export async function runDemo({ once, environment }: DemoOptions): Promise<ExitC
     return EXIT.FAILED;
   }
   if (!once) {
-    print(['', "The nodes stay up; query any of them (Ctrl-C ends the demo):"]);
+    print(['', 'The nodes stay up; query any of them (Ctrl-C ends the demo):']);
     print(cluster.nodes.map((node) => `  fsched status --api ${node.ready.rest}    (${node.name})`));
     await interrupted.promise;
   }
@@ -72,7 +72,7 @@ async function showEverything(cluster: DemoCluster, colour: boolean): Promise<vo
 }
 
 async function showElection(cluster: DemoCluster): Promise<void> {
-  say("Starting three nodes; beta and gamma join through alpha with its join token.");
+  say('Starting three nodes; beta and gamma join through alpha with its join token.');
   const startedMs = performance.now();
   await cluster.start();
   show(
@@ -113,7 +113,7 @@ async function showBenchmark(cluster: DemoCluster, example: Example, taskId: str
   }
   const task = await client.get('/tasks/{task_id}', { path: { task_id: taskId } });
   const profile = task.profiles.find((candidate) => candidate.input_size === example.inputSize);
-  if (profile === undefined) throw new Error("the benchmark produced no profile");
+  if (profile === undefined) throw new Error('the benchmark produced no profile');
   show(describeProfile(profile));
 }
 
@@ -154,7 +154,7 @@ async function busiestMoment(node: DemoNode, runs: Promise<unknown>): Promise<re
     const seen = (await fetchCluster(node.client())).members;
     if (busiest.length === 0 || isBusier(seen, busiest)) busiest = seen;
   } while (!(await Promise.race([over, delay(20, false)])));
-  if (runsOf(busiest).length === 0) throw new Error("no way allocation was observed on any node");
+  if (runsOf(busiest).length === 0) throw new Error('no way allocation was observed on any node');
   return busiest;
 }
 
@@ -177,7 +177,7 @@ async function showFailover(cluster: DemoCluster, example: Example): Promise<Dem
   if (survivor === undefined) throw new Error('no node survived');
   const [name = ''] = example.fileName.split('.');
   const body = { function_name: name, parameters: { input_size: 1 } };
-  const { run_id } = await waitFor("a successful write", () =>
+  const { run_id } = await waitFor('a successful write', () =>
     survivor.client(5000).post('/submit', { body }),
   );
   const outage = since(killedMs);
@@ -196,7 +196,7 @@ async function showReturn(cluster: DemoCluster, dead: DemoNode): Promise<void> {
   const startedMs = performance.now();
   await cluster.startJoining(dead);
   await cluster.awaitVoters(3);
-  const { versions, fingerprint } = await waitFor("three nodes with identical state", async () => {
+  const { versions, fingerprint } = await waitFor('three nodes with identical state', async () => {
     const tables = await Promise.all(cluster.nodes.map((node) => tablesOf(node)));
     return tables.every((table) => isDeepStrictEqual(table, tables[0])) ? (tables[0] ?? null) : null;
   });

@@ -56,7 +56,7 @@ export async function recentLog(pid: number | null): Promise<string> {
 
 async function journal(which: readonly string[]): Promise<string> {
   const options = ['--no-pager', '--quiet', '--output', 'cat', '--lines', LOG_LINES];
-  const advice = "attach the log yourself";
+  const advice = 'attach the log yourself';
   const { stdout } = await promisify(execFile)('journalctl', [...which, ...options], {
     maxBuffer: 64 * 1024 ** 2,
     timeout: JOURNAL_LIMIT_MS,

@@ -30,7 +30,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
   const own = pid === null ? null : await askOwnNode(config, systemClock);
   const client = clientOf(config, own?.view.node.rest ?? null);
   const whenUp = async (text: () => Promise<string>): Promise<string> => {
-    if (pid === null) throw new Error("the node is not running");
+    if (pid === null) throw new Error('the node is not running');
     return text();
   };
   return {
@@ -41,7 +41,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
     'data-directory.txt': () => listDirectory(config.dataDir),
     'inspection.json': () =>
       whenUp(async () => {
-        if (own === null) throw new Error("the node does not respond over the mesh");
+        if (own === null) throw new Error('the node does not respond over the mesh');
         return json(own.view);
       }),
     'health.json': () => whenUp(() => client.text('/healthz')),

@@ -71,7 +71,7 @@ export function drawFrame(scene: Scene, size: Size): Frame {
 }
 
 const noRuns = ({ filter }: View): string =>
-  filter === '' ? "no runs: \"fsched run TASK SIZE\" starts one" : "no run matches the filter; Esc clears it";
+  filter === '' ? 'no runs: "fsched run TASK SIZE" starts one' : 'no run matches the filter; Esc clears it';
 
 /** Exactly so many lines, so that the last stays where it is. */
 const fill = (lines: readonly string[], room: number | null): readonly string[] =>
@@ -100,7 +100,7 @@ function headOf({ picture, notice }: Scene, { width }: Size): readonly string[] 
     `${cluster.running} running`,
     `${cluster.queued} queued`,
   ];
-  const [reason = "healthy", ...more] = cluster.health.reasons;
+  const [reason = 'healthy', ...more] = cluster.health.reasons;
   const health = more.length === 0 ? reason : `${reason} (and ${more.length} more: fsched status)`;
   return [facts.join('   '), notice ?? health, ''].map((line) => truncate(printable(line), width, 'end'));
 }
@@ -120,8 +120,8 @@ function footOf({ view }: Scene, { width }: Size): string {
 const helpText = (): readonly string[] => [
   ...formatPairs(KEYS),
   '',
-  "Each cache way shows the letter of its run: upper case if enforced, lower",
-  "case if only accounted.  · free   R reserve   S shared pool   # others",
+  'Each cache way shows the letter of its run: upper case if enforced, lower',
+  'case if only accounted.  · free   R reserve   S shared pool   # others',
 ];
 
 const runText = ({ run, view }: Scene): readonly string[] =>

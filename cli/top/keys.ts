@@ -44,12 +44,12 @@ export interface Listed {
 }
 
 export const KEYS: readonly (readonly [keys: string, what: string])[] = [
-  ['↑ ↓  k j', "select a run; PgUp and PgDn page, g and G jump"],
+  ['↑ ↓  k j', 'select a run; PgUp and PgDn page, g and G jump'],
   ['Enter', "show the run's details"],
-  ['c', "cancel the run, after confirmation"],
-  ['/', "filter runs by id, function, state, node or tenant"],
-  ['Esc', "go back, or clear the filter"],
-  ['q  Ctrl-C', "quit"],
+  ['c', 'cancel the run, after confirmation'],
+  ['/', 'filter runs by id, function, state, node or tenant'],
+  ['Esc', 'go back, or clear the filter'],
+  ['q  Ctrl-C', 'quit'],
 ];
 
 export function press(view: View, character: string | undefined, key: Key, listed: Listed): Step {

@@ -98,7 +98,7 @@ const parseVoters = (value: unknown): Outcome<number, string> => {
   const parsed = parseCount(1, MAX_VOTERS)(value);
   return parsed.ok && parsed.value % 2 === 1
     ? parsed
-    : fail("expected 1, 3, 5 or 7: an even number of voters adds no fault tolerance");
+    : fail('expected 1, 3, 5 or 7: an even number of voters adds no fault tolerance');
 };
 
 /** A list in a file, one or several values (between commas or spaces) in text. */
@@ -173,7 +173,7 @@ function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometry'], st
 /** `50` or `50%`. */
 const parsePercent = (value: unknown): Outcome<number, string> => {
   const parsed = parseCount(1, 100)(textOf(value).replace(/\s*%$/, ''));
-  return parsed.ok ? parsed : fail("expected a percentage from 1% to 100%");
+  return parsed.ok ? parsed : fail('expected a percentage from 1% to 100%');
 };
 
 const parseUrl = (value: unknown): Outcome<string, string> => {
@@ -193,8 +193,8 @@ const parseFile = parseText('the path of a file');
 const parseDirectory = parseText('the path of a directory');
 
 export const NODE_OPTIONS: readonly NodeOption[] = [
-  option('name', 'NAME', "display name of this node", parseText('a name', 64), {
-    default: "the host name",
+  option('name', 'NAME', 'display name of this node', parseText('a name', 64), {
+    default: 'the host name',
   }),
   option('dataDir', 'DIR', "directory for this node's persistent data", parseDirectory, {
     default: '$XDG_STATE_HOME/fsched',
@@ -202,18 +202,18 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'listen',
     'ADDRESS',
-    "mesh listen address (multiaddr or HOST:PORT); port 0 picks a free port; repeatable",
+    'mesh listen address (multiaddr or HOST:PORT); port 0 picks a free port; repeatable',
     parseAddresses(parseListen),
     { repeats: true, default: FIXED_DEFAULTS.listen[0] },
   ),
   option(
     'announce',
     'ADDRESS',
-    "address advertised to other nodes, for example behind NAT (HOST:PORT or multiaddr); repeatable",
+    'address advertised to other nodes, for example behind NAT (HOST:PORT or multiaddr); repeatable',
     parseAddresses(parseAnnounced),
-    { repeats: true, default: "the listen addresses" },
+    { repeats: true, default: 'the listen addresses' },
   ),
-  option('rest', 'HOST:PORT', "REST listen address; port 0 picks a free port", (value) =>
+  option('rest', 'HOST:PORT', 'REST listen address; port 0 picks a free port', (value) =>
     parseHostPort(textOf(value)),
   ),
   option('functionUrls', 'HOST:PORT', 'serve function URLs at this address', (value) =>
@@ -223,25 +223,37 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'join',
     'TARGET',
-    "member to join through: HOST:PORT, a multiaddr, dns:NAME (every address of NAME) or mdns (LAN discovery); repeatable",
+    'member to join through: HOST:PORT, a multiaddr, dns:NAME (every address of NAME) or mdns (LAN discovery); repeatable',
     parseJoin,
     { repeats: true },
   ),
-  option('mdns', 'on|off', "advertise this node on the LAN with mDNS; joining still needs a token", parseSwitch, {
-    default: 'off',
-    bare: 'on',
-  }),
+  option(
+    'mdns',
+    'on|off',
+    'advertise this node on the LAN with mDNS; joining still needs a token',
+    parseSwitch,
+    {
+      default: 'off',
+      bare: 'on',
+    },
+  ),
   option(
     'allowDial',
     'NETWORK',
-    "allow connections to members and webhooks in this normally blocked network (CIDR); repeatable",
+    'allow connections to members and webhooks in this normally blocked network (CIDR); repeatable',
     parseNetworks,
     { repeats: true },
   ),
-  option('label', 'LABEL', "node label for constraints and affinity, such as gpu=a100; repeatable", parseLabels, {
-    repeats: true,
-  }),
-  option('tokenFile', 'FILE', "file with the join token; not needed after the node has joined", parseFile, {
+  option(
+    'label',
+    'LABEL',
+    'node label for constraints and affinity, such as gpu=a100; repeatable',
+    parseLabels,
+    {
+      repeats: true,
+    },
+  ),
+  option('tokenFile', 'FILE', 'file with the join token; not needed after the node has joined', parseFile, {
     default: 'DATA-DIR/join-token',
   }),
   option(
@@ -258,17 +270,12 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     parseFile,
     { default: 'DATA-DIR/api-token' },
   ),
-  option(
-    'tlsCert',
-    'FILE',
-    "HTTPS certificate chain (PEM) for REST; reloaded on SIGHUP",
-    parseFile,
-  ),
+  option('tlsCert', 'FILE', 'HTTPS certificate chain (PEM) for REST; reloaded on SIGHUP', parseFile),
   option('tlsKey', 'FILE', 'private key (PEM) of --tls-cert', parseFile),
   option(
     'allowedHost',
     'NAME',
-    "additional host name of the REST API, such as that of a reverse proxy; repeatable",
+    'additional host name of the REST API, such as that of a reverse proxy; repeatable',
     parseHostNames,
     { repeats: true },
   ),
@@ -282,54 +289,51 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'rateLimit',
     'N',
-    "requests per second for each token and each address, or none",
+    'requests per second for each token and each address, or none',
     parseOrNone(parseCount(1, 1_000_000)),
   ),
   option(
     'llc',
     'MODE',
-    "how cache partitions are enforced: auto, resctrl, emulated or unenforced",
+    'how cache partitions are enforced: auto, resctrl, emulated or unenforced',
     parseChoice(['auto', 'resctrl', 'emulated', 'unenforced']),
   ),
   option(
     'llcGeometry',
     'WAYSxWAYSIZE',
-    "override the detected cache geometry of each LLC domain, such as 12x1MiB",
+    'override the detected cache geometry of each LLC domain, such as 12x1MiB',
     parseLlcGeometry,
   ),
   option(
     'poolBandwidth',
     'PERCENT',
-    "memory bandwidth limit of the shared pool, if the hardware supports it, or none",
+    'memory bandwidth limit of the shared pool, if the hardware supports it, or none',
     parseOrNone(parsePercent),
     { default: 'none' },
   ),
-  option(
-    'runBandwidth',
-    'on|off',
-    "limit each run's memory bandwidth based on its benchmark",
-    parseSwitch,
-    { default: 'off', bare: 'on' },
-  ),
+  option('runBandwidth', 'on|off', "limit each run's memory bandwidth based on its benchmark", parseSwitch, {
+    default: 'off',
+    bare: 'on',
+  }),
   option(
     'backgroundProfiling',
     'off|idle',
-    "idle: use idle time to benchmark requested input sizes that are far from existing profiles",
+    'idle: use idle time to benchmark requested input sizes that are far from existing profiles',
     parseChoice(['off', 'idle']),
   ),
-  option('voters', 'N', "maximum number of voters: 1, 3, 5 or 7", parseVoters),
+  option('voters', 'N', 'maximum number of voters: 1, 3, 5 or 7', parseVoters),
   option(
     'replaceVoterAfter',
     'TIME',
-    "time before an unresponsive voter is replaced by another member, or none for never",
+    'time before an unresponsive voter is replaced by another member, or none for never',
     parseOrNone(parseDuration(1000, 30 * 86_400_000)),
     { default: formatDuration(FIXED_DEFAULTS.replaceVoterAfter) },
   ),
-  option('maxUploadBytes', 'SIZE', "maximum size of a task file", parseSize(1, TIB)),
+  option('maxUploadBytes', 'SIZE', 'maximum size of a task file', parseSize(1, TIB)),
   option(
     'maxFileBytes',
     'SIZE',
-    "maximum size of an input file, output file or dependency environment",
+    'maximum size of an input file, output file or dependency environment',
     parseSize(1, TIB),
   ),
   option(
@@ -351,7 +355,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     'time limit of each step of a dependency build',
     parseDuration(1, MAX_TIME_LIMIT_MS),
   ),
-  option('queueLimit', 'N', "maximum number of queued runs", parseCount(1, 1_000_000)),
+  option('queueLimit', 'N', 'maximum number of queued runs', parseCount(1, 1_000_000)),
   option(
     'keepRuns',
     'N',
@@ -362,14 +366,14 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'keepRunsFor',
     'TIME',
-    "retention time of finished runs, such as 30d, or none for no age limit",
+    'retention time of finished runs, such as 30d, or none for no age limit',
     parseOrNone(parseDuration(60_000, 10 * 365 * 86_400_000)),
     { default: 'none' },
   ),
   option(
     'keepRunsBytes',
     'SIZE',
-    "size limit per tenant for retained records, logs and return values, or none",
+    'size limit per tenant for retained records, logs and return values, or none',
     parseOrNone(parseSize(1024 ** 2, 1024 * TIB)),
     { default: '10GiB' },
   ),
@@ -379,41 +383,41 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
     'finished runs held in memory; older ones are read from disk',
     parseCount(1, 100_000),
   ),
-  option(
-    'timeLimitMs',
-    'TIME',
-    "default time limit of a run",
-    parseDuration(1, MAX_TIME_LIMIT_MS),
-  ),
+  option('timeLimitMs', 'TIME', 'default time limit of a run', parseDuration(1, MAX_TIME_LIMIT_MS)),
   option(
     'drainTimeout',
     'TIME',
-    "how long a stopping node waits for its runs; unfinished runs restart on other nodes",
+    'how long a stopping node waits for its runs; unfinished runs restart on other nodes',
     parseDuration(0, MAX_TIME_LIMIT_MS),
     { default: formatDuration(FIXED_DEFAULTS.drainTimeout) },
   ),
-  option('outputLimitBytes', 'SIZE', "bytes retained from each output stream of a run", parseSize(0, MAX_OUTPUT_BYTES)),
+  option(
+    'outputLimitBytes',
+    'SIZE',
+    'bytes retained from each output stream of a run',
+    parseSize(0, MAX_OUTPUT_BYTES),
+  ),
   option(
     'runAs',
     'USER',
-    "run all programs as this user; root is used only if named here",
+    'run all programs as this user; root is used only if named here',
     parseText('a user', 64),
     { default: "a separate user per run if the node is root, else the node's user" },
   ),
   option(
     'runUids',
     'FIRST-LAST',
-    "user id range for per-run users, if the node runs as root",
+    'user id range for per-run users, if the node runs as root',
     parseUidRange,
     { default: formatUidRange(DEFAULT_RUN_UIDS) },
   ),
   option(
     'sandbox',
     'MODE',
-    "run programs in a sandbox: auto (if available), on or off",
+    'run programs in a sandbox: auto (if available), on or off',
     parseChoice(['auto', 'on', 'off']),
   ),
-  option('sandboxNetwork', 'on|off', "give sandboxed programs network access", parseSwitch, {
+  option('sandboxNetwork', 'on|off', 'give sandboxed programs network access', parseSwitch, {
     default: 'off',
     bare: 'on',
   }),
@@ -427,68 +431,69 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'memoryLimit',
     'SIZE',
-    "memory limit per run: a size, a share of the machine such as 50%, or none",
+    'memory limit per run: a size, a share of the machine such as 50%, or none',
     parseOrNone(parseMemory(MIN_MEMORY_BYTES, TIB)),
     { default: '80%' },
   ),
   option(
     'cpuLimit',
     'N',
-    "CPU limit per run, such as 1.5, or none; needs cgroups",
+    'CPU limit per run, such as 1.5, or none; needs cgroups',
     parseOrNone(parseAmount(0.01, 65_536)),
     { default: 'none' },
   ),
   option(
     'processLimit',
     'N',
-    "maximum processes and threads per run, or none",
+    'maximum processes and threads per run, or none',
     parseOrNone(parseCount(1, 4_194_304)),
   ),
   option(
     'openFileLimit',
     'N',
-    "maximum open files per process of a run, or none",
+    'maximum open files per process of a run, or none',
     parseOrNone(parseCount(16, 1_048_576)),
   ),
   option(
     'diskLimit',
     'SIZE',
-    "disk space limit per run, or none",
+    'disk space limit per run, or none',
     parseOrNone(parseSize(MIN_DISK_BYTES, TIB)),
   ),
   option(
     'fileLimit',
     'N',
-    "maximum files and directories per run, or none",
+    'maximum files and directories per run, or none',
     parseOrNone(parseCount(16, 1_000_000_000)),
   ),
   option(
     'diskReserve',
     'SIZE',
-    "disk space reserved for the Raft log: a size, or a share of the disk such as 5%",
+    'disk space reserved for the Raft log: a size, or a share of the disk such as 5%',
     parseReserve(MIN_RESERVE_BYTES, TIB, FIXED_DEFAULTS.diskReserve.bytes),
     { default: '5%, at least 64MiB' },
   ),
-  option('workDir', 'DIR', "parent of the working directories of programs that run as another user without a sandbox", parseDirectory, {
-    default: 'a directory in /var/lib/fsched',
-  }),
+  option(
+    'workDir',
+    'DIR',
+    'parent of the working directories of programs that run as another user without a sandbox',
+    parseDirectory,
+    {
+      default: 'a directory in /var/lib/fsched',
+    },
+  ),
   option('heartbeatMs', 'TIME', "interval between the master's heartbeats", parseDuration(10, 60_000)),
   option(
     'electionTimeoutMs',
     'TIME',
-    "minimum election timeout; the maximum is twice that",
+    'minimum election timeout; the maximum is twice that',
     parseDuration(50, 600_000),
   ),
-  option(
-    'compactAfter',
-    'N',
-    "log entries between snapshots",
-    parseCount(10, 1_000_000),
-  ),
+  option('compactAfter', 'N', 'log entries between snapshots', parseCount(10, 1_000_000)),
   option(
     'otlpEndpoint',
     'URL',
-    "trace collector (OTLP over HTTP), such as http://127.0.0.1:4318, or none",
+    'trace collector (OTLP over HTTP), such as http://127.0.0.1:4318, or none',
     parseOrNone(parseUrl),
     { default: 'OTEL_EXPORTER_OTLP_ENDPOINT' },
   ),
@@ -501,7 +506,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'logFormat',
     'FORMAT',
-    "log format: pretty, json, or auto (pretty on a terminal)",
+    'log format: pretty, json, or auto (pretty on a terminal)',
     parseChoice(['auto', 'pretty', 'json']),
   ),
 ];

@@ -22,7 +22,9 @@ export const parseText =
   (value) =>
     typeof value === 'string' && value !== '' && value.length <= maxLength && !hasControlCharacters(value)
       ? succeed(value)
-      : fail(`expected ${what}, at most ${maxLength} characters and no control characters, not ${shown(value)}`);
+      : fail(
+          `expected ${what}, at most ${maxLength} characters and no control characters, not ${shown(value)}`,
+        );
 
 export const parseChoice =
   <const T extends string>(choices: readonly T[]): ParseAnywhere<T> =>
@@ -140,7 +142,7 @@ export const parseAmount = (min: number, max: number): ParseAnywhere<number> =>
 
 /** Milliseconds: `500`, `500ms`, `60s`, `1h30m`, `1w`. */
 export const parseDuration = (min: number, max: number): ParseAnywhere<number> =>
-  parseQuantity(TIME_UNITS, min, max, "a duration such as 500ms, 60s, 5m or 60000 (milliseconds)");
+  parseQuantity(TIME_UNITS, min, max, 'a duration such as 500ms, 60s, 5m or 60000 (milliseconds)');
 
 /** As `parseSize` reads it, in the largest unit that needs no fraction. */
 export function formatSize(bytes: number): string {

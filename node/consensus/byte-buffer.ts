@@ -65,7 +65,7 @@ export class ByteReader {
 
   byte(): number {
     const byte = this.#bytes[this.#at];
-    if (byte === undefined) throw new MalformedError('it ends in the middle');
+    if (byte === undefined) throw new MalformedError('it is truncated');
     this.#at += 1;
     return byte;
   }
@@ -89,7 +89,7 @@ export class ByteReader {
   count(most: number): number {
     const count = this.whole();
     if (count > Math.min(most, this.#bytes.length - this.#at))
-      throw new MalformedError(`${count} are too many`);
+      throw new MalformedError(`a count of ${count} is over the limit`);
     return count;
   }
 
@@ -107,12 +107,12 @@ export class ByteReader {
     try {
       return decoder.decode(this.block());
     } catch (cause) {
-      throw cause instanceof MalformedError ? cause : new MalformedError('a text is no UTF-8', { cause });
+      throw cause instanceof MalformedError ? cause : new MalformedError('a string is not UTF-8', { cause });
     }
   }
 
   /** Call at the end: nothing may be left over. */
   end(): void {
-    if (this.#at < this.#bytes.length) throw new MalformedError('there is more than there should be');
+    if (this.#at < this.#bytes.length) throw new MalformedError('it has trailing bytes');
   }
 }

@@ -186,11 +186,10 @@ function readIds(reader: ByteReader): NodeId[] {
 
 function readFlag(reader: ByteReader): boolean {
   const byte = reader.byte();
-  return byte < 2 ? byte === 1 : malformed('a flag is neither set nor not');
+  return byte < 2 ? byte === 1 : malformed('a flag has an invalid value');
 }
 
-const checkId = (id: string): NodeId =>
-  isValid(NodeIdSchema, id) ? id : malformed('the id of a node is none');
+const checkId = (id: string): NodeId => (isValid(NodeIdSchema, id) ? id : malformed('a node id is invalid'));
 
 function malformed(message: string): never {
   throw new MalformedError(message);

@@ -46,7 +46,7 @@ export function applyChange(
     case 'add-learner':
       if (votes || learns) return fail(`${node} is in the configuration already`);
       // Nobody could read the entry: `codec.ts` takes no more.
-      if (voters.length + learners.length >= MAX_MEMBERS) return fail(`${MAX_MEMBERS} nodes are the most`);
+      if (voters.length + learners.length >= MAX_MEMBERS) return fail(`the limit is ${MAX_MEMBERS} nodes`);
       return succeed({ voters, learners: withNode(learners, node) });
     case 'promote':
       if (!learns) return fail(`${node} is not a learner; add it as one first`);

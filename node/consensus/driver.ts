@@ -58,7 +58,7 @@ export interface ConsensusDependencies<Result> {
 const TRANSFER_TIMEOUTS = 2;
 
 const ABSTAINS =
-  'its log was damaged: it gives no vote before the others have brought it again what it had acknowledged, at the latest after the next change of master';
+  'its log was damaged: it does not vote until the other members have restored its acknowledged entries, at the latest after the next election';
 
 interface Running {
   readonly core: RaftCore;
@@ -116,7 +116,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     if (data.length > this.#plan.maxEntryBytes) {
       throw new ConsensusError(
         'TOO_LARGE',
-        `a command has ${data.length} bytes; ${this.#plan.maxEntryBytes} may be`,
+        `a command has ${data.length} bytes; the limit is ${this.#plan.maxEntryBytes}`,
       );
     }
     const refusal = this.#refusal();

@@ -63,10 +63,10 @@ export class Images {
     if (image === null) return;
     const restoration = this.#deps.machine.restore(image.at.index);
     const fault = (what: string, cause?: unknown): LogStoreError =>
-      new LogStoreError('DAMAGED', `the state that the log begins with ${what}`, { cause });
+      new LogStoreError('DAMAGED', `the log's snapshot ${what}`, { cause });
     for (let number = 0; number < image.chunks; number += 1) {
       const chunk = await this.#deps.store.readChunk(image.at.index, number);
-      if (chunk === null) throw fault('is not whole');
+      if (chunk === null) throw fault('is incomplete');
       try {
         restoration.take(chunk);
       } catch (cause) {
@@ -101,7 +101,7 @@ export class Images {
     const { clock, logger } = this.#deps;
     const { signal } = this.#life;
     const bringing = this.#bring(leader, index, signal).catch(async (err: unknown) => {
-      logger.warn({ err, peer: leader }, 'the state of another member can not be taken over');
+      logger.warn({ err, peer: leader }, 'the snapshot of another member could not be installed');
       // It is asked for with each heartbeat.
       await pause(clock, FAILED_MS, signal);
       return null;
@@ -183,7 +183,7 @@ export class Images {
     }
     if (image === null) return null;
     const { at, chunks, bytes } = image;
-    logger.info({ peer: leader, index: at.index, bytes }, 'state brought from another member');
+    logger.info({ peer: leader, index: at.index, bytes }, 'snapshot installed from another member');
     return { at, chunks, bytes };
   }
 }

@@ -12,7 +12,7 @@ export async function loadLost(store: Pick<LogStore, 'get'>): Promise<Lost | nul
   if (bytes === null) return null;
   const lost = decodeLost(bytes);
   if (lost.ok) return lost.value;
-  const message = 'what this node says of its damaged log is damaged, too';
+  const message = "the record of this node's damaged log is also damaged";
   throw new LogStoreError('DAMAGED', message, { cause: new MalformedError(lost.error.message) });
 }
 

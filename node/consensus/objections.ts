@@ -9,28 +9,28 @@ import type { NodeId } from './types.ts';
  * leader or of a change of members is on its way.
  */
 export const OBJECTIONS = {
-  'not-a-voter': { severity: 'warn', says: 'acts as a voter and is none, as far as this node knows' },
+  'not-a-voter': { severity: 'warn', says: 'acts as a voter, but this node does not know it as one' },
   malformed: {
     severity: 'warn',
-    says: 'sends consensus frames that make no sense, perhaps of another version',
+    says: 'sends malformed consensus frames, perhaps from another version',
   },
   'term-of-a-learner': {
     severity: 'warn',
-    says: 'has no vote, and is in a later term than the voters, whom it will not hear',
+    says: 'is not a voter, and ignores the voters because its term is higher',
   },
   'second-leader': { severity: 'error', says: 'claims to lead a term that another node leads' },
   'unsound-append': { severity: 'error', says: 'sends log entries out of order' },
   'contradicts-commit': {
     severity: 'error',
-    says: 'contradicts what is committed here: one of both was deceived, or its disk lost what it was to keep',
+    says: 'contradicts what is committed here: one of the two received false entries or lost data from its disk',
   },
   'acknowledges-too-much': { severity: 'error', says: 'acknowledges log entries that it was never sent' },
   /** A refusal of long ago may look like it. */
   'lost-entries': {
     severity: 'warn',
-    says: 'no longer holds log entries that it had acknowledged, and is sent them again: look after its disk',
+    says: 'has lost log entries that it had acknowledged, which are being resent: check its disk',
   },
-  'absurd-term': { severity: 'error', says: 'claims a term that no elections lead to' },
+  'absurd-term': { severity: 'error', says: 'claims an implausibly high term' },
 } as const;
 export type Objection = keyof typeof OBJECTIONS;
 

@@ -31,7 +31,7 @@ export function withPlausibleTerm(stored: StoredLog): StoredLog {
   if ((entries.at(-1)?.term ?? 0) > PLENTY) {
     throw new ConsensusError(
       'CORRUPT',
-      'the log holds entries of a term that no elections lead to; remove the data directory and join the cluster anew',
+      'the log has entries with an implausibly high term; remove the data directory and rejoin the cluster',
     );
   }
   return { ...stored, hardState: { ...hardState, term: PLENTY, votedFor: null } };

@@ -31,7 +31,7 @@ export function beginTransfer(s: CoreState, to: NodeId): void {
 function whyNot(s: CoreState, to: NodeId): Refusal | null {
   if (s.role !== 'leader') return { code: 'NOT_LEADER', leader: s.leader };
   if (s.transfer !== null) return { code: 'BUSY' };
-  if (to === s.id) return { code: 'INVALID_CHANGE', reason: `${to} leads already` };
+  if (to === s.id) return { code: 'INVALID_CHANGE', reason: `${to} is already the leader` };
   return isVoter(s.configuration, to) ? null : { code: 'INVALID_CHANGE', reason: `${to} is not a voter` };
 }
 

@@ -60,7 +60,10 @@ export async function startDaemon(config: NodeConfig, options: StartOptions): Pr
     const left = await rebuild(config.dataDir, { bootedAtMs: systemClock.nowMs() - 1000 * uptime() });
     if (left === null) throw error;
     const { lastIndex, hadIndex } = left;
-    options.logger.warn({ lastIndex, hadIndex }, 'the log was damaged: the others bring what is missing');
+    options.logger.warn(
+      { lastIndex, hadIndex },
+      'the log was damaged: missing entries are restored from other members',
+    );
     return startOnce(config, options);
   }
 }

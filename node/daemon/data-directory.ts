@@ -41,7 +41,7 @@ export async function openDisk(
   const reserve = new DiskReserve({ directory: dataDir, size: diskReserve }, { ...parts, ballast });
   const canWatch = await canMeasure();
   if (!canWatch)
-    ports.logger.warn({}, 'what runs keep on disk is not limited: find (findutils) does not work here');
+    ports.logger.warn({}, 'disk usage of runs is not limited: find (findutils) does not work here');
   const watch = canWatch
     ? new DiskWatch({ bytes: diskLimit, files: fileLimit }, { ...parts, reserve })
     : null;

@@ -62,7 +62,7 @@ export async function warnIfOpen(file: string, what: string, logger: Logger): Pr
     () => 0,
   );
   if ((mode & 0o077) === 0) return;
-  logger.warn({ file, mode: mode.toString(8) }, `others can get at the ${what}: chmod 600 ${file}`);
+  logger.warn({ file, mode: mode.toString(8) }, `other users can access the ${what}: chmod 600 ${file}`);
 }
 
 /**

@@ -40,7 +40,7 @@ const OK: ControlResponse = { type: 'ok' };
 const NOT_MASTER = {
   type: 'refused',
   code: 'NOT_MASTER',
-  message: 'only the master gives orders and is told of runs, and this node knows another one',
+  message: 'the request is only accepted from the master, and this node knows a different master',
 } as const;
 
 export class RpcRouter {
@@ -114,7 +114,7 @@ export class RpcRouter {
   async #image(index: number | null, number: number): Promise<ControlResponse> {
     const part = await this.#deps.consensus.imagePart(index, number);
     if (part === null)
-      return { type: 'refused', code: 'NO_IMAGE', message: 'this node has no such part of the state' };
+      return { type: 'refused', code: 'NO_IMAGE', message: 'this node does not have that snapshot chunk' };
     const { at, chunks, bytes, chunk } = part;
     return { type: 'image', at: encodeCheckpoint(at), chunks, bytes, chunk };
   }
@@ -129,7 +129,7 @@ export class RpcRouter {
     if (await this.isMaster(from, term)) return null;
     const now = this.#deps.consensus.status().term;
     if (term === null || term >= now) return NOT_MASTER;
-    const message = `the order is of term ${term}, and this node has heard of term ${now}: that master is deposed`;
+    const message = `the request is from term ${term}, but this node has seen term ${now}: that master is deposed`;
     return { ...NOT_MASTER, message };
   }
 

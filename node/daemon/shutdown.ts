@@ -79,11 +79,14 @@ export class GracefulShutdown {
   async #awaitRuns(hurry: AbortSignal): Promise<void> {
     const { worker, clock, logger, deliverGivenBack } = this.#deps;
     const { drainTimeout: timeoutMs } = this.#options;
-    logger.info({ runs: worker.held().length, timeoutMs }, 'runs are waited for; another signal ends them');
+    logger.info(
+      { runs: worker.held().length, timeoutMs },
+      'waiting for runs to finish; a second signal stops them',
+    );
     await atMost(clock, timeoutMs, worker.idle(), hurry);
     const rest = await worker.giveBack();
     if (rest.length === 0) return;
-    logger.warn({ runs: rest.length }, 'runs are given back');
+    logger.warn({ runs: rest.length }, 'runs returned to the queue');
     await atMost(clock, TELL_MS, Promise.all(rest.map(deliverGivenBack)));
   }
 }

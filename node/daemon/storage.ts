@@ -20,7 +20,9 @@ export async function openStorage(context: Context, ensureBlob: (sha256: string)
   const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
   const { reserve, ballast } = disk;
   const native = await openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
-  const slowness = native.ok ? null : `programs take longer to start, from the node itself: ${native.error}`;
+  const slowness = native.ok
+    ? null
+    : `programs take longer to start without the native launcher: ${native.error}`;
   if (slowness !== null) log('launcher').warn({}, slowness);
   const launcher = new ProcessExecutor(launcherOptions(config, options), {
     clock,

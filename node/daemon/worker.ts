@@ -101,7 +101,7 @@ export async function startWorker(context: Context, parts: StorageParts & Worker
   stack.defer(() => reserve.stop());
   if (launcher.speaksAsDaemon) {
     const message =
-      'programs run as the user of this node and reach its API, so on loopback this user is asked for a token, too';
+      "programs run as the daemon's user and can reach its API, so that user also needs a token on loopback";
     log('rest').warn({ tokenFile: apiTokenFile(config) }, message);
   }
   // After the partitions: whether they hold decides what can be measured by them.

@@ -52,7 +52,8 @@ export class Ballast {
       () => false,
     );
     this.#isThere = false;
-    if (gone) this.#deps.logger.warn({ path: this.#path }, 'ballast given up: the log has no other room');
+    if (gone)
+      this.#deps.logger.warn({ path: this.#path }, 'ballast file removed to free disk space for the log');
     return gone;
   }
 
@@ -83,7 +84,7 @@ export class Ballast {
       this.#isThere = true;
     } catch (error) {
       await rm(this.#path, { force: true }).catch(() => undefined);
-      this.#deps.logger.debug({ err: error }, 'ballast could not be made');
+      this.#deps.logger.debug({ err: error }, 'ballast file could not be created');
     }
   }
 }

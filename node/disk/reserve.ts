@@ -81,8 +81,8 @@ export class DiskReserve {
   get shortage(): string | null {
     if (this.#room?.isLow !== true) return null;
     const { directory, freeBytes, reserveBytes } = this.#room;
-    const free = freeBytes < reserveBytes ? `${mebibytes(freeBytes)} are free` : 'hardly a file can be made';
-    return `the disk of ${directory} is full: ${free}, and this node keeps ${mebibytes(reserveBytes)} for its log; it takes no run and no upload until there is more`;
+    const free = freeBytes < reserveBytes ? `${mebibytes(freeBytes)} are free` : 'almost no inodes are free';
+    return `the disk of ${directory} is full: ${free}, and this node reserves ${mebibytes(reserveBytes)} for its log; it accepts no runs or uploads until you free some space`;
   }
 
   look(): Promise<void> {
@@ -103,7 +103,7 @@ export class DiskReserve {
     const wasLow = this.#room?.isLow === true;
     this.#room = room;
     if (wasLow === (room?.isLow === true)) return;
-    if (wasLow) this.#deps.logger.info({ ...room }, 'disk has room again');
+    if (wasLow) this.#deps.logger.info({ ...room }, 'disk has free space again');
     else this.#deps.logger.error({ ...room }, this.shortage ?? 'disk is full');
     this.#deps.onChange();
   }

@@ -37,7 +37,7 @@ export async function checkHardening(config: NodeConfig, clock: Clock): Promise<
 function checkExpiry({ foundingTokenTtl }: NodeConfig): Finding {
   const what = 'token expiry';
   return foundingTokenTtl === null
-    ? finding(what, 'missing', "the first join token never expires: set --founding-token-ttl to a duration")
+    ? finding(what, 'missing', 'the first join token never expires: set --founding-token-ttl to a duration')
     : finding(what, 'ok', `the first join token expires after ${formatDuration(foundingTokenTtl)}`);
 }
 
@@ -77,7 +77,7 @@ const judgeMode = (what: string, file: string, mode: number): Finding =>
     : finding(what, 'missing', `${file} is accessible to other users of this machine: chmod 600 ${file}`);
 
 async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): Promise<Finding> {
-  const what = "REST over HTTPS";
+  const what = 'REST over HTTPS';
   if (tlsCert !== null && tlsKey !== null) {
     try {
       const trouble = certificateTrouble(
@@ -92,7 +92,7 @@ async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): P
   }
   if (isLoopback(rest.host)) return finding(what, 'ok', 'not needed: REST listens on loopback only');
   const message =
-    "tokens and output cross the network unencrypted: set --tls-cert and --tls-key, or listen on loopback behind a TLS proxy";
+    'tokens and output cross the network unencrypted: set --tls-cert and --tls-key, or listen on loopback behind a TLS proxy';
   return finding(what, 'missing', message);
 }
 
@@ -102,7 +102,7 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
     processLimit === null ? 'processes' : '',
     openFileLimit === null ? 'open files' : '',
   ].filter((each) => each !== '');
-  if (without.length === 0) return finding('limits', 'ok', "runs have memory, process and file limits");
+  if (without.length === 0) return finding('limits', 'ok', 'runs have memory, process and file limits');
   const message = `one run can exhaust this machine's ${without.join(' and ')}: set a limit instead of "none"`;
   return finding('limits', 'missing', message);
 }
@@ -110,16 +110,12 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
 function checkNetwork({ sandboxNetwork, allowNetwork, allowDial, builds }: NodeConfig): Finding {
   const what = 'network';
   if (sandboxNetwork)
-    return finding(
-      what,
-      'missing',
-      "programs can access this machine's network: remove --sandbox-network",
-    );
+    return finding(what, 'missing', "programs can access this machine's network: remove --sandbox-network");
   if (allowNetwork)
     return finding(
       what,
       'missing',
-      "any function can request access to the network of this machine: remove --allow-network",
+      'any function can request access to the network of this machine: remove --allow-network',
     );
   if (allowDial.length > 0) {
     const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members or webhooks are there`;

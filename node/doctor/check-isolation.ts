@@ -78,14 +78,18 @@ async function checkSandbox(
     const { seccomp, sandbox } = isolator.describe(null);
     await isolator[Symbol.asyncDispose]();
     return seccomp
-      ? finding('sandbox', 'ok', sandbox === 'launcher' || !found.ok ? "provided by the launcher" : found.value)
+      ? finding(
+          'sandbox',
+          'ok',
+          sandbox === 'launcher' || !found.ok ? 'provided by the launcher' : found.value,
+        )
       : finding('sandbox', 'missing', UNFILTERED);
   } catch (error) {
     if (!(error instanceof IsolationError)) throw error;
     const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';
     const allow =
       explainUserNamespaces(own.native?.path ?? null) ??
-      "enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN";
+      'enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN';
     const why = found.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
     const state = config.sandbox === 'on' ? 'failed' : 'missing';
     const reach = "they can access this machine's files and network with their user's permissions";

@@ -44,6 +44,6 @@ export async function predictLimits(group: string | null): Promise<LimitStatus> 
     return unusable('is not delegated to this user');
   // Only the root group has no type, and it may hold any processes.
   if (existsSync(join(group, 'cgroup.type')) && readCgroupMembers(group).foreign.length > 0)
-    return unusable("contains other processes");
+    return unusable('contains other processes');
   return statusWithCgroups(controllers.includes('cpu'));
 }

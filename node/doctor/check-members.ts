@@ -90,12 +90,12 @@ export function judgeClock(others: readonly MemberAnswer[]): Finding {
   const sorted = told.toSorted((left, right) => left.aheadMs - right.aheadMs);
   const usual = sorted[Math.floor((sorted.length - 1) / 2)];
   if (usual === undefined)
-    return finding(what, 'ok', "not checked, because no other member is reachable: specify one with --join");
+    return finding(what, 'ok', 'not checked, because no other member is reachable: specify one with --join');
   const seconds = Math.abs(usual.aheadMs / 1000).toFixed(1);
   const { name } = usual.view.node;
   if (Math.abs(usual.aheadMs) < SKEW_MS) return finding(what, 'ok', `within ${seconds} s of ${name}`);
   const how = usual.aheadMs > 0 ? 'behind' : 'ahead of';
-  const advice = "synchronize both clocks: apt-get install chrony, then chronyc makestep";
+  const advice = 'synchronize both clocks: apt-get install chrony, then chronyc makestep';
   return finding(what, 'missing', `${seconds} s ${how} ${name}: ${advice}`);
 }
 
@@ -106,8 +106,9 @@ export function judgeWayBack({ node }: Inspection, others: readonly MemberAnswer
     ({ view }) => view.peers.find(({ id }) => id === node.id)?.connected === false,
   );
   const told = node.mesh.map((address) => formatHostPort({ host: hostOf(address), port: portOf(address) }));
-  if (cutOff.length === 0) return finding("inbound access", 'ok', `other members are connected to ${node.name}`);
+  if (cutOff.length === 0)
+    return finding('inbound access', 'ok', `other members are connected to ${node.name}`);
   const names = cutOff.map(({ view }) => view.node.name).join(', ');
   const message = `${names} cannot connect to ${told.join(', ')}: open that port in the firewall, or advertise a reachable address with --announce HOST:PORT`;
-  return finding("inbound access", 'missing', message);
+  return finding('inbound access', 'missing', message);
 }

@@ -28,7 +28,11 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
   const place = found === null ? await findExisting(directory) : directory;
   const usable = await succeeds(access(place, constants.W_OK | constants.X_OK));
   if (!usable || found?.isDirectory() === false)
-    return finding(what, 'failed', `no permission to write ${place}: choose another directory with --data-dir`);
+    return finding(
+      what,
+      'failed',
+      `no permission to write ${place}: choose another directory with --data-dir`,
+    );
   if (found === null) return finding(what, 'ok', `${directory} (not created yet)`);
   const node = await nodeIn(directory);
   if (node !== null) {
@@ -137,7 +141,11 @@ async function checkPort(what: string, flag: string, place: HostPort, own: numbe
   const shown = formatHostPort(place);
   if (code === null) return finding(what, 'ok', `${shown} is free`);
   if (code !== 'EADDRINUSE')
-    return finding(what, 'failed', `cannot listen on ${shown} (${code}): choose another address with ${flag}`);
+    return finding(
+      what,
+      'failed',
+      `cannot listen on ${shown} (${code}): choose another address with ${flag}`,
+    );
   const holder = await holderOf(place.port);
   if (holder !== null && holder.pid === own) return finding(what, 'ok', `${shown} is used by this node`);
   if (holder?.isNode) {
@@ -145,6 +153,6 @@ async function checkPort(what: string, flag: string, place: HostPort, own: numbe
     return finding(what, 'failed', message);
   }
   const by = holder === null ? '' : ` by ${holder.program}: kill ${holder.pid}`;
-  const advice = holder === null ? ": stop the process that uses it" : '';
+  const advice = holder === null ? ': stop the process that uses it' : '';
   return finding(what, 'failed', `${shown} is in use${by}${advice}, or choose another port with ${flag}`);
 }

@@ -53,11 +53,7 @@ export async function examine(
 
 function checkLauncher(opened: Outcome<NativeLauncher, string>): Finding {
   if (!opened.ok)
-    return finding(
-      'launcher',
-      'missing',
-      `unavailable, so programs start more slowly: ${opened.error}`,
-    );
+    return finding('launcher', 'missing', `unavailable, so programs start more slowly: ${opened.error}`);
   const { path, slowness } = opened.value;
   return finding('launcher', 'ok', slowness === null ? path : `${path}; ${slowness}`);
 }
@@ -108,8 +104,8 @@ async function checkPython(searchPath: string): Promise<Finding> {
 const TOOLS = {
   taskset: 'programs are not pinned to the CPUs of their domain',
   setpriv: 'programs may gain privileges, and outlive a node that crashes',
-  prlimit: "only cgroups can enforce limits",
-  flock: "resctrl changes are not locked against other programs",
+  prlimit: 'only cgroups can enforce limits',
+  flock: 'resctrl changes are not locked against other programs',
 } as const;
 
 /** The launcher does what all but one are for. */
@@ -128,18 +124,19 @@ async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Fin
 }
 
 async function checkFind(): Promise<Finding> {
-  if (await canMeasure()) return finding('find', 'ok', "measures the disk usage of runs");
-  return finding('find', 'missing', "the disk usage of runs is not limited: install findutils");
+  if (await canMeasure()) return finding('find', 'ok', 'measures the disk usage of runs');
+  return finding('find', 'missing', 'the disk usage of runs is not limited: install findutils');
 }
 
 async function checkValgrind(searchPath: string): Promise<Finding> {
   const valgrind = await findValgrind(searchPath);
   if (valgrind !== null) {
     const obstacle = await whyNoOnePass(valgrind);
-    if (obstacle === null) return finding('valgrind', 'ok', `${valgrind}; one execution measures a whole curve`);
+    if (obstacle === null)
+      return finding('valgrind', 'ok', `${valgrind}; one execution measures a whole curve`);
     return finding('valgrind', 'ok', `${valgrind}; to measure a whole curve in one execution: ${obstacle}`);
   }
-  const message = "without cache partitions, benchmarks cannot measure cache needs: install valgrind";
+  const message = 'without cache partitions, benchmarks cannot measure cache needs: install valgrind';
   return finding('valgrind', 'missing', message);
 }
 

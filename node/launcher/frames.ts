@@ -248,7 +248,7 @@ function decode(bytes: Buffer): Answer {
     case 'z':
       return { kind: 'ended', id, ending: decodeEnding(body) };
     default:
-      throw new Error(`the launcher said "${kind}", which means nothing`);
+      throw new Error(`the launcher sent the unknown frame type "${kind}"`);
   }
 }
 

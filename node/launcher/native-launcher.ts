@@ -236,13 +236,13 @@ export class NativeLauncher implements AsyncDisposable {
       return succeed(channel);
     }
     channel.destroy();
-    return fail(version === null ? `${this.path} doesn't run here` : `${this.path} is of another version`);
+    return fail(version === null ? `${this.path} doesn't run here` : `${this.path} has a different version`);
   }
 
   /** It tries again all the time: told once. */
   #slowDown(errno: number): void {
     if (this.#slowness !== null) return;
-    this.#slowness = `each sandbox is built whole, which takes some milliseconds, because a part for all of them can't be kept (${getSystemErrorMessage(-errno)})`;
+    this.#slowness = `each sandbox is built from scratch, which takes a few milliseconds, because the shared mount template is unavailable (${getSystemErrorMessage(-errno)})`;
     this.#logger.warn({}, this.#slowness);
   }
 
@@ -259,7 +259,7 @@ export class NativeLauncher implements AsyncDisposable {
     const lost = [...this.#programs.values()];
     this.#programs.clear();
     if (lost.length > 0)
-      this.#logger.error({ programs: lost.length }, 'the launcher has ended, and its programs with it');
+      this.#logger.error({ programs: lost.length }, 'the launcher exited, which stopped its programs');
     for (const program of lost) program.lose();
   }
 }

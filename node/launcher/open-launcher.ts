@@ -33,7 +33,7 @@ export async function openLauncher(
   if (first.ok) return first;
   const made = await make(folder, compiler);
   const second = made.ok ? await open(made.value, logger) : made;
-  return second.ok ? second : fail(`${first.error}, and none can be made here: ${second.error}`);
+  return second.ok ? second : fail(`${first.error}, and none can be compiled here: ${second.error}`);
 }
 
 async function open(path: string, logger: Logger): Promise<Outcome<NativeLauncher, string>> {

@@ -20,7 +20,7 @@ export function readTimetable({
   timezone,
 }: Pick<Schedule, 'cron' | 'timezone'>): Outcome<CronExpression, string> {
   const advice = 'write minute, hour, day of the month, month and day of the week, such as "*/5 * * * *"';
-  if (!EXPRESSION.test(cron)) return fail(`${JSON.stringify(cron)} is no cron expression: ${advice}`);
+  if (!EXPRESSION.test(cron)) return fail(`${JSON.stringify(cron)} is not a cron expression: ${advice}`);
   if (!isTimeZone(timezone))
     return fail(`there is no time zone ${JSON.stringify(timezone)}: write one such as Europe/Berlin or UTC`);
   try {
@@ -32,7 +32,7 @@ export function readTimetable({
     });
   } catch (error) {
     const why = (error as Error).message.replace(/^CronPattern: /, '');
-    return fail(`${JSON.stringify(cron)} is no cron expression (${why}): ${advice}`);
+    return fail(`${JSON.stringify(cron)} is not a cron expression (${why}): ${advice}`);
   }
 }
 

@@ -89,7 +89,7 @@ export async function choosePartitions(
     if (mode === 'resctrl') return fail(divided.error.message);
     return count(divided.error.message);
   }
-  const why = found.kind === 'usable' ? '--llc-geometry overrides what resctrl would hold' : found.message;
+  const why = found.kind === 'usable' ? '--llc-geometry overrides the geometry of resctrl' : found.message;
   return mode === 'resctrl' ? fail(why) : count(why);
 }
 
@@ -116,8 +116,8 @@ function counting(
   { topology, onChange, logger }: ChoiceDependencies,
 ): ChosenPartitions {
   if (pool.bandwidthPercent !== null)
-    logger.warn({ wanted: pool.bandwidthPercent }, `the shared pool has no limit of bandwidth: ${why}`);
-  if (runBandwidth) logger.warn({}, `runs have no limit of bandwidth: ${why}`);
+    logger.warn({ wanted: pool.bandwidthPercent }, `the shared pool has no bandwidth limit: ${why}`);
+  if (runBandwidth) logger.warn({}, `runs have no bandwidth limit: ${why}`);
   const reason = `ways are reserved but not enforced: ${why}`;
   return {
     partitions: new UnenforcedPartitions({ reason }, { topology, onChange }),

@@ -32,6 +32,6 @@ export function parseGeometry(text: string): Outcome<LlcGeometry, GeometryFailur
 }
 
 function bad(text: string, why: string): Outcome<never, GeometryFailure> {
-  const message = `"${text}" is no cache geometry: ${why}. Write for example 16x2MiB or 12x256KiB.`;
+  const message = `"${text}" is not a cache geometry: ${why}. Write for example 16x2MiB or 12x256KiB.`;
   return fail({ code: 'BAD_GEOMETRY', message });
 }

@@ -326,7 +326,7 @@ export class Master {
   /** Tells also which join tokens were revoked with it. */
   async remove(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>> {
     const member = this.#deps.tables.member(id);
-    if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is no member; see /cluster/workers` });
+    if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
     if (id === this.#deps.mesh.id) {
       return fail({
         code: 'CONFLICT',
@@ -349,7 +349,7 @@ export class Master {
       const outcome = await this.#propose(command);
       if (!outcome.ok) return unavailable(outcome.error);
       if (!outcome.value.ok)
-        return fail({ code: 'NOT_FOUND', message: `${id} is no member; see /cluster/workers` });
+        return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
     }
     return succeed(undefined);
   }
@@ -378,7 +378,7 @@ export class Master {
     if (!outcome.ok) return unavailable(outcome.error);
     const after = this.#deps.tables.run(id) ?? run;
     if (!outcome.value.ok && isTerminal(after) && after.state !== 'cancelled') {
-      return fail({ code: 'CONFLICT', message: `run ${id} is already over (${after.state})` });
+      return fail({ code: 'CONFLICT', message: `run ${id} has already finished (${after.state})` });
     }
     return succeed(after);
   }

@@ -38,11 +38,11 @@ export function unavailable(failure: ProposeFailure): { readonly ok: false; read
     case 'BUSY':
       return fail({
         code: 'UNAVAILABLE',
-        message: 'too many changes are waiting for the disks of a majority; try again in a moment',
+        message: 'too many changes are waiting for a quorum to store them; try again in a moment',
         retryAfterSeconds,
       });
     case 'INVALID':
-      return fail({ code: 'UNPROCESSABLE', message: `that can't be recorded: ${failure.reason}` });
+      return fail({ code: 'UNPROCESSABLE', message: `the request can't be recorded: ${failure.reason}` });
     case 'INVALID_CHANGE':
       return fail({ code: 'CONFLICT', message: `the membership can't change now: ${failure.reason}` });
     case 'UNKNOWN':
@@ -50,7 +50,7 @@ export function unavailable(failure: ProposeFailure): { readonly ok: false; read
         code: 'NO_MASTER',
         message:
           'the master changed before this was confirmed, so it may or may not have happened; ' +
-          'ask again with the same Idempotency-Key',
+          'retry with the same Idempotency-Key',
         retryAfterSeconds,
       });
     default:

@@ -88,7 +88,7 @@ export class CapacityBoard {
       if (!known.doubted) {
         known.doubted = true;
         const { node, name } = notice;
-        this.#logger.warn({ node, name }, 'a node tells of another machine than before, without a restart');
+        this.#logger.warn({ node, name }, 'a node reports different hardware without a restart');
       }
       return false;
     }

@@ -43,7 +43,7 @@ export class ClusterIdentityError extends Error {
 
   constructor(cause: unknown) {
     super(
-      'what the data directory says of its cluster is damaged; remove the whole directory and join the cluster anew',
+      'the cluster identity in the data directory is damaged; remove the whole directory and rejoin the cluster',
       { cause },
     );
   }

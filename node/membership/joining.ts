@@ -51,7 +51,7 @@ export class Joining {
     const delayMs = spread(backOff(RETRY, failures), random);
     let useless: MembershipFailure | null = null;
     const found = await candidates();
-    if (found.length === 0) logger.warn({ retryInMs: delayMs }, 'nobody to join through is found');
+    if (found.length === 0) logger.warn({ retryInMs: delayMs }, 'no member to join through was found');
     for (const candidate of found) {
       if (this.#stopped) return succeed(undefined);
       const { target } = candidate;
@@ -96,7 +96,7 @@ export class Joining {
       const outcome = await this.once(failures);
       if (!outcome.ok) this.#deps.logger.error({ reason: outcome.error.message }, 'join refused');
     } catch (error) {
-      this.#deps.logger.error({ err: error }, 'what was joined could not be stored');
+      this.#deps.logger.error({ err: error }, 'the cluster identity could not be stored');
       this.later(RETRY.longestMs, failures);
     }
   }

@@ -179,20 +179,20 @@ export class Membership {
    */
   async handleJoin(from: NodeId, request: JoinRequest, proof: ShownProof | null): Promise<JoinResponse> {
     // Until it is known which cluster this is, an invitation into another would cost its log.
-    if (!this.#isLoaded) return refuse('NO_CLUSTER', 'this node is starting; ask again in a moment');
+    if (!this.#isLoaded) return refuse('NO_CLUSTER', 'this node is starting; try again in a moment');
     if (request.type === 'invite') return this.#handleInvitation(from, request.clusterId, request.members);
     if (request.member.id !== from || proof === null) {
-      return refuse('NOT_YOURSELF', 'a node can only ask to be a member itself');
+      return refuse('NOT_YOURSELF', 'a node can request membership only for itself');
     }
     const identity = this.#identity;
     const { leader, configuration } = this.#deps.consensus.status();
     if (!identity || this.#removed) {
-      return refuse('NO_CLUSTER', 'this node is in no cluster itself yet; ask another one');
+      return refuse('NO_CLUSTER', 'this node has not joined a cluster yet; try another one');
     }
     if (configuration.voters.includes(from)) {
       return refuse(
         'IS_VOTER',
-        `peer ${from} already votes in this cluster, so its old log is needed; to start it anew, remove it first with: fsched workers remove ${from}`,
+        `peer ${from} already votes in this cluster, so its old log is needed; to start it with an empty log, remove it first with: fsched workers remove ${from}`,
       );
     }
     if (leader === null) return refuse('NO_MASTER', 'the cluster has no master right now');
@@ -244,7 +244,7 @@ export class Membership {
     if (this.#identity && !(this.#identity.founder && this.#deps.tables.isEmpty)) {
       return refuse(
         'NOT_EMPTY',
-        'that node belongs to another cluster, or has tasks or tokens of its own; only a node that waits can be added',
+        'that node belongs to another cluster, or has tasks or tokens of its own; only an unused node can be added',
       );
     }
     this.#deps.logger.info({ clusterId }, 'invited into another cluster');
@@ -314,7 +314,7 @@ export class Membership {
       if (!this.#removed || this.#stopped) return;
       this.#left = true;
       this.#followTable();
-      this.#deps.logger.warn({}, 'left the cluster: nobody is dialled any more');
+      this.#deps.logger.warn({}, 'left the cluster: no peers are dialled');
     });
     this.#deps.logger.error({}, REMOVED);
     this.#deps.onRemoved();

@@ -38,7 +38,7 @@ export function whyCutOff(
   const own = here();
   const far = outside.find(({ hosts }) => hosts.some((host) => !isLoopback(host) && !own.has(host)));
   if (far === undefined) return null;
-  return `others can't reach this node: it tells them ${address}, which leads every machine to itself, and ${far.name} is elsewhere; start this node with --listen 0.0.0.0:${portOf(address)}, or where a port forward leads here with --announce HOST:PORT`;
+  return `others can't reach this node: it announces the loopback address ${address}, but ${far.name} is on another machine; start this node with --listen 0.0.0.0:${portOf(address)}, or behind a port forward with --announce HOST:PORT`;
 }
 
 /** Whom a node is told to join, as places; who has to be found first tells where it is once it is. */

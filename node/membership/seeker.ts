@@ -42,7 +42,7 @@ export class Seeker {
       for (const { target } of await this.#deps.discovery.find()) {
         if (!this.#isLost()) return;
         const reached = await this.#deps.mesh.reach(target);
-        this.#deps.logger.debug({ target, reached }, 'looked for lost members');
+        this.#deps.logger.debug({ target, reached }, 'searched for lost members');
       }
     } finally {
       this.#looking = false;

@@ -24,7 +24,7 @@ export function asMeshFailure(cause: unknown): MeshFailure {
     case 'TooManyOutboundProtocolStreamsError':
       return { code: 'REFUSED', message: 'too many calls to this peer are under way' };
     case 'StreamResetError':
-      return { code: 'REFUSED', message: 'the peer refused: it may not count this node as a member yet' };
+      return { code: 'REFUSED', message: 'the peer refused: it may not know this node as a member yet' };
     default:
       return { code: 'UNREACHABLE', message: error.message };
   }
@@ -41,7 +41,7 @@ export function asDialFailure(target: string, cause: unknown): JoinFailure {
     return because('PROTOCOL', `another node than the one with that peer id answers at ${target}`);
   if (among('EncryptionFailedError', 'MuxerUnavailableError')) {
     const advice = 'give the address of its mesh, not of its REST API';
-    return because('PROTOCOL', `what answers at ${target} is no fsched node; ${advice}`);
+    return because('PROTOCOL', `the service at ${target} is not an fsched node; ${advice}`);
   }
   if (among('TimeoutError', 'AbortError'))
     return because('TIMEOUT', `${target} did not answer in time; check the address and the firewall`);
@@ -57,7 +57,7 @@ export function asJoinFailure(target: string, cause: unknown): JoinFailure {
     case 'TIMEOUT':
       return { code, message: `${target} did not answer in time: ${message}` };
     case 'PROTOCOL':
-      return { code, message: `${target} did not answer as this version does: ${message}` };
+      return { code, message: `${target} sent an incompatible response: ${message}` };
     default:
       return { code: 'UNREACHABLE', message: `the connection to ${target} was lost: ${message}` };
   }
@@ -66,7 +66,7 @@ export function asJoinFailure(target: string, cause: unknown): JoinFailure {
 export function forbidden(target: string): JoinFailure {
   return {
     code: 'FORBIDDEN',
-    message: `${target} is an address that no member should have (loopback, of one link, multicast, or of a cloud's own services); if one has, start this node with --allow-dial and its network`,
+    message: `${target} is a blocked address (loopback, link-local, multicast or cloud metadata); to allow it, start this node with --allow-dial and its network`,
   };
 }
 
@@ -77,11 +77,11 @@ export function asRefusal(target: string, code: ProofRefusal): JoinFailure {
     case 'BANNED':
       return banned(target);
     case 'NOT_READY':
-      return { code, message: `${target} doesn't know yet what its cluster knows; ask again in a moment` };
+      return { code, message: `${target} has not caught up with its cluster yet; try again in a moment` };
     case 'NO_TOKEN':
       return {
         code,
-        message: `${target} does not wait with a join token of this cluster; make one with: fsched token create --join, and start the node with --token-file`,
+        message: `${target} has no join token of this cluster; make one with: fsched token create --join, and start the node with --token-file`,
       };
     default:
       return {
@@ -95,7 +95,7 @@ export function asRefusal(target: string, code: ProofRefusal): JoinFailure {
 export const NO_TOKEN: JoinFailure = {
   code: 'NO_TOKEN',
   message:
-    'its cluster does not count this node as a member yet, and it has no join token to ask with; make one on a member with: fsched token create --join, and start this node with --token-file',
+    'its cluster does not count this node as a member yet, and it has no join token; make one on a member with: fsched token create --join, and start this node with --token-file',
 };
 
 /** Of a key in place of a join token. */
@@ -105,7 +105,7 @@ export const notOurs = (target: string): string =>
 export function banned(target: string): JoinFailure {
   return {
     code: 'BANNED',
-    message: `${target} turns this node away: too many that are no members connect to it just now; try again in a moment`,
+    message: `${target} refused this node: too many unauthenticated peers are connecting to it; try again in a moment`,
   };
 }
 

@@ -69,7 +69,7 @@ export class Gate {
       if (those.size === 0 && this.#members.get(id) === those) this.#members.delete(id);
     });
     const [oldest] = those;
-    if (those.size > MEMBER_CONNECTIONS) oldest?.abort(new Error('a member that opens many connections'));
+    if (those.size > MEMBER_CONNECTIONS) oldest?.abort(new Error('the member opened too many connections'));
   }
 
   /** The peer has proved that it knows a token, or is a member now: it is no stranger. */
@@ -83,7 +83,7 @@ export class Gate {
     if (!this.#handshakes.take(source)) return false;
     const longest = this.#unknown.enter(source, connection);
     connection.addEventListener('close', () => this.#unknown.leave(source, connection));
-    longest?.abort(new Error('it did not say who it is while others waited'));
+    longest?.abort(new Error('the peer did not authenticate while others were waiting'));
     return true;
   }
 
@@ -101,13 +101,14 @@ export class Gate {
     // Noise has its own listener by now: this one only counts along.
     connection.addEventListener('message', ({ data }) => this.#count(id, guest, data.byteLength));
     const longest = this.#strangers.enter(source, guest);
-    longest?.connection.abort(new Error('other strangers want in'));
+    longest?.connection.abort(new Error('evicted for other unauthenticated peers'));
   }
 
   #count(id: NodeId, guest: Guest, bytes: number): void {
     if (this.#guests.get(id)?.has(guest) !== true) return;
     guest.bytes += bytes;
-    if (guest.bytes > STRANGER_BYTES) guest.connection.abort(new Error('a stranger that sends too much'));
+    if (guest.bytes > STRANGER_BYTES)
+      guest.connection.abort(new Error('an unauthenticated peer sent too much data'));
   }
 
   #forget(id: NodeId, guest: Guest): void {

@@ -90,7 +90,7 @@ export class GossipGuard {
     this.#muted.set(id, clock.after(MUTE_MS, again));
     logger.warn(
       { peer: id, what, seconds: MUTE_MS / 1000 },
-      'a neighbour floods gossip, not heard for a while',
+      'a peer floods gossip and is temporarily ignored',
     );
     onMute(id, true);
   }

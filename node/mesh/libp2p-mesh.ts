@@ -179,7 +179,7 @@ export class Libp2pMesh implements Mesh {
     if (listening < listen.length)
       this.#deps.logger.warn(
         { listen },
-        "can't listen by IPv6, and goes on with IPv4: see what uses the port",
+        "can't listen on IPv6, continuing with IPv4: check what uses the port",
       );
     if (this.#options.mdns) await this.#searchLan(host);
     this.#watch.start();
@@ -392,7 +392,7 @@ export class Libp2pMesh implements Mesh {
 
   #closeUnlessMember(connection: Connection): void {
     if (this.#table.isMember(connection.remotePeer.toString()) || connection.status !== 'open') return;
-    connection.abort(new Error('the peer is no member'));
+    connection.abort(new Error('the peer is not a member'));
   }
 
   async #dial(id: NodeId): Promise<boolean> {

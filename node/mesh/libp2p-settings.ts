@@ -86,7 +86,7 @@ export function limitStreams(connection: Connection, isMember: boolean): void {
   if (muxer?.maxInboundStreams === undefined) throw new Error('libp2p has another muxer than before');
   muxer.maxInboundStreams = isMember ? MEMBER_STREAMS : STRANGER_STREAMS;
   if (!isMember && connection.streams.length > STRANGER_STREAMS) {
-    connection.abort(new Error('a stranger opens too many streams'));
+    connection.abort(new Error('an unauthenticated peer opens too many streams'));
   }
 }
 

@@ -91,7 +91,8 @@ export class MemberCalls {
   async #transfer(peer: NodeId, sha256: string, transfer: BlobTransfer): Promise<Outcome<void, MeshFailure>> {
     const { clock, shelf } = this.#deps;
     if (peer !== this.#self) {
-      if (!isValid(Sha256, sha256)) return fail({ code: 'PROTOCOL', message: `"${sha256}" is no SHA-256` });
+      if (!isValid(Sha256, sha256))
+        return fail({ code: 'PROTOCOL', message: `"${sha256}" is not a SHA-256` });
       return this.#over(peer, BLOB_PROTOCOL, STREAM_LIMITS.blob, async (stream) =>
         blobOutcome(await transfer(stream, { shelf, timers: clock })),
       );

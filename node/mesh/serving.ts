@@ -107,7 +107,7 @@ export class Serving {
     });
     return (stream, connection) => {
       const from = connection.remotePeer.toString();
-      if (!table.isMember(from)) return stream.abort(new Error('the peer is no member'));
+      if (!table.isMember(from)) return stream.abort(new Error('the peer is not a member'));
       table.heard(from);
       return open(stream, connection);
     };
@@ -128,7 +128,7 @@ export class Serving {
   #control(stream: Stream, from: NodeId, connection: Connection): Promise<void> {
     const { clock: timers, handlers, logger } = this.#deps;
     const onRequest = async (request: ControlRequest): Promise<ControlResponse> => {
-      if (!this.#isHeeded(from, connection)) throw new Error('the peer is no member any more');
+      if (!this.#isHeeded(from, connection)) throw new Error('the peer is no longer a member');
       this.#deps.table.heard(from);
       try {
         return await handlers.onControl(from, request);

@@ -107,7 +107,7 @@ export class TwinWatch {
       if (before.start.nonce === told.start.nonce) continue;
       const again = await ask(other, ANSWER_MS);
       const verdict = judge(before.start, told.start, again?.start ?? null);
-      if (verdict === 'restarted') other.abort(new Error('the peer has started anew'));
+      if (verdict === 'restarted') other.abort(new Error('the peer has restarted'));
       if (verdict !== 'twins') continue;
       if (isOlder(before.start, told.start)) return this.#refuse(id, told, before);
       this.#refuse(id, before, told);

@@ -121,7 +121,7 @@ export async function parseAnnounced(target: string): Promise<Outcome<string, st
   return isDialable(address) && !WILDCARDS.includes(hostOf(address))
     ? succeed(address)
     : fail(
-        `write an address that leads others to this node, without its peer id, not ${JSON.stringify(target)}`,
+        `write an address at which others reach this node, without its peer id, not ${JSON.stringify(target)}`,
       );
 }
 

@@ -16,7 +16,7 @@ export interface PostFailure {
 }
 
 export const forbidden = (host: string): string =>
-  `${host} is inside of a network: where that is meant, start the nodes with --allow-dial and its network`;
+  `${host} is on a private network: to allow it, start the nodes with --allow-dial and its network`;
 
 /** Never rejects. */
 export const postBy =

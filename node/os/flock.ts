@@ -120,7 +120,7 @@ class Helper {
     const reason = greeting === 'missing' ? '' : ` (${why})`;
     throw new FlockError(
       'FLOCK_MISSING',
-      `locking ${directory} needs the programs sh and flock, and room to start them: install util-linux${reason}`,
+      `locking ${directory} needs the programs sh and flock, and resources to start them: install util-linux${reason}`,
     );
   }
 

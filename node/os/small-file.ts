@@ -101,6 +101,6 @@ class Reading implements Disposable {
   #isLate(read: number | null): boolean {
     if (read === 0 && !fstatSync(this.#file).isFIFO()) return true;
     if (performance.now() < this.#deadlineMs) return false;
-    throw new Error(`nobody wrote anything to ${this.#path}, or an end of it, in time`);
+    throw new Error(`timed out waiting for data or end of file from ${this.#path}`);
   }
 }

@@ -2,6 +2,6 @@
 export const MEMBER_WORDS = {
   'member-joined': 'has joined',
   'member-left': 'was removed',
-  'member-drained': "is drained: it accepts no new runs",
-  'member-undrained': "accepts runs again",
+  'member-drained': 'is drained: it accepts no new runs',
+  'member-undrained': 'accepts runs again',
 } as const;

@@ -3,9 +3,9 @@ import type { Run, RunDetail } from '../../client/index.ts';
 import { formatSeconds } from '../lib/format.ts';
 
 const RACES: Readonly<Partial<Record<Run['state'], string>>> = {
-  running: "the first success wins",
+  running: 'the first success wins',
   succeeded: 'it succeeded first',
-  cancelled: "it was cancelled as no longer needed",
+  cancelled: 'it was cancelled as no longer needed',
 };
 
 /** The second attempt, why there was one, and which of the two gave the result. */

@@ -47,6 +47,6 @@ function parse(data: string | null): Event | null {
   try {
     return data === null ? null : (JSON.parse(data) as Event);
   } catch (cause) {
-    throw new NoEventsError("an event is not valid JSON", { cause });
+    throw new NoEventsError('an event is not valid JSON', { cause });
   }
 }

@@ -87,7 +87,7 @@ export class BackupError extends Error {
 }
 
 const damaged = (why: string, cause?: unknown): BackupError =>
-  new BackupError(`the backup is damaged or cut off (${why}): take another one`, { cause });
+  new BackupError(`the backup is damaged or truncated (${why}): use another one`, { cause });
 
 /** The bytes of a backup, made as they are asked for. */
 export async function* writeBackup(
@@ -142,11 +142,11 @@ export async function readBackup(
     } else if (next.type === 'file') {
       const hash = createHash('sha256');
       await takeFile(next.sha256, hashed(bytes.pieces(next.size), hash));
-      if (hash.digest('hex') !== next.sha256) throw damaged(`the file ${next.sha256} is another`);
+      if (hash.digest('hex') !== next.sha256) throw damaged(`checksum mismatch for file ${next.sha256}`);
       files.add(next.sha256);
     } else {
       if (next.check !== check) throw damaged('its checksum is wrong');
-      if (!(await bytes.isAtEnd())) throw damaged('something follows its end');
+      if (!(await bytes.isAtEnd())) throw damaged('it has trailing data');
       return { head, chunks, tables: tablesOf(chunks, head), files };
     }
   }
@@ -195,7 +195,7 @@ async function readFirstLine(bytes: ByteSource): Promise<void> {
 function foreign(cause?: unknown): never {
   // Of the source itself, such as a file that can't be read.
   if (cause !== undefined && !(cause instanceof BackupError)) throw cause;
-  throw new BackupError('that is no backup: give a file that "fsched backup" has written');
+  throw new BackupError('the file is not a backup: give a file that "fsched backup" has written');
 }
 
 function frame<S extends TSchema>(schema: S, value: Value<S>): Uint8Array {
@@ -253,7 +253,7 @@ class ByteSource implements AsyncDisposable {
 
   async *pieces(count: number): AsyncGenerator<Uint8Array> {
     for (let left = count; left > 0; ) {
-      if (await this.isAtEnd()) throw damaged('it ends in the middle');
+      if (await this.isAtEnd()) throw damaged('it is truncated');
       const piece = this.#rest.subarray(0, left);
       this.#rest = this.#rest.subarray(piece.length);
       this.check = crc32(piece, this.check);

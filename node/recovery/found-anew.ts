@@ -48,7 +48,7 @@ function commandsOf(
 ): readonly Command[] {
   const entry = {
     atMs,
-    who: `whoever ran fsched ${action}`,
+    who: `operator (fsched ${action})`,
     tokenId: null,
     node,
     action,

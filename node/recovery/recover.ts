@@ -57,7 +57,7 @@ export async function recover(
   const log = join(dataDir, 'log');
   for (const path of [log, join(dataDir, 'peer-key')]) {
     await access(path).catch(() => {
-      throw new RecoveryError(`${dataDir} is no data directory of a node: there is no ${path}`);
+      throw new RecoveryError(`${dataDir} is not a node's data directory: there is no ${path}`);
     });
   }
   await assertUnused(log);
@@ -76,8 +76,8 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   const tables = await tablesOf(store, image, entries);
   const lastIndex = entries.at(-1)?.index ?? base.index;
   if (tables.member(node) === undefined) {
-    const advice = 'recover another one that was a member, or start this one anew';
-    throw new RecoveryError(`this node is no member of the cluster that its log tells of; ${advice}`);
+    const advice = 'recover another one that was a member, or start this one with an empty data directory';
+    throw new RecoveryError(`this node is not a member of the cluster in its log; ${advice}`);
   }
   const withoutFile: string[] = [];
   for (const { name, sha256 } of tables.tasks())
@@ -111,7 +111,7 @@ async function tablesOf(
   const restoration = tables.restore();
   for (let number = 0; image !== null && number < image.chunks; number += 1) {
     const chunk = await store.readChunk(image.at.index, number);
-    if (chunk === null) throw new RecoveryError('the image that the log begins with is not whole');
+    if (chunk === null) throw new RecoveryError("the log's snapshot is incomplete");
     restoration.take(chunk);
   }
   restoration.finish();

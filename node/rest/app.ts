@@ -216,7 +216,8 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
       return payload;
     }
     // Never twice: two nodes that each believe in the other would send it in circles.
-    if (context.senderOf(request) !== null) throw noMaster("this node is no longer the master; retry the request");
+    if (context.senderOf(request) !== null)
+      throw noMaster('this node is no longer the master; retry the request');
     if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
     return (await forwarder.forward(request, reply, payload as IncomingMessage)) ?? payload;
   });
@@ -253,7 +254,8 @@ function refuse(
       'request failed',
     );
   const shown =
-    known ?? new ApiError('INTERNAL', "internal error on this node; see its log for the cause, or try again later");
+    known ??
+    new ApiError('INTERNAL', 'internal error on this node; see its log for the cause, or try again later');
   if (shown.code === 'NO_MASTER' && context.senderOf(request) !== null) reply.header(NOT_MASTER_HEADER, '1');
   if (isLambdaRequest(request)) return sendLambdaError(reply, shown);
   return reply

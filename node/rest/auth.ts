@@ -22,11 +22,11 @@ export interface DoorDependencies {
 }
 
 const TRY =
-  "send \"Authorization: Bearer TOKEN\" with a token from \"fsched token create\" or DATA-DIR/api-token";
+  'send "Authorization: Bearer TOKEN" with a token from "fsched token create" or DATA-DIR/api-token';
 const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, string>> = {
   UNKNOWN_TOKEN: `the token is not valid for this cluster: ${TRY}`,
-  REVOKED: "the token was revoked: ask a cluster administrator for a new one (fsched token create)",
-  EXPIRED: "the token has expired: ask a cluster administrator for a new one (fsched token rotate)",
+  REVOKED: 'the token was revoked: ask a cluster administrator for a new one (fsched token create)',
+  EXPIRED: 'the token has expired: ask a cluster administrator for a new one (fsched token rotate)',
 };
 
 /**
@@ -72,12 +72,11 @@ export async function bearerOf(
   mayWait: () => Promise<void>,
 ): Promise<Principal> {
   const token = /^Bearer +(\S+) *$/i.exec(authorization)?.[1];
-  if (token === undefined)
-    throw unauthorized(`unsupported or malformed Authorization header: ${TRY}`);
+  if (token === undefined) throw unauthorized(`unsupported or malformed Authorization header: ${TRY}`);
   const known = await backend.bearer(token, mayWait);
   if (known.ok) return known.value;
   if (known.error === 'UNDECIDED') {
-    const message = "this node cannot verify the token yet: try again in a second";
+    const message = 'this node cannot verify the token yet: try again in a second';
     throw new ApiError('UNAVAILABLE', message, { 'retry-after': '1' });
   }
   throw unauthorized(FAULTS[known.error], 'invalid_token');
@@ -138,7 +137,7 @@ function checkNotBrowserAttack(
     );
   }
   if (origin !== undefined && !isSameOrigin(origin, host, allowedHosts, tls === null ? 'http:' : 'https:')) {
-    throw new ApiError('FORBIDDEN', "cross-origin requests need an API token");
+    throw new ApiError('FORBIDDEN', 'cross-origin requests need an API token');
   }
 }
 

@@ -59,7 +59,8 @@ export function unwrap<T>(answer: Answer<T>): T {
 export const noMaster = (reason: string, retryAfterSeconds = 1): ApiError =>
   failureToError({ code: 'NO_MASTER', message: reason, retryAfterSeconds });
 
-export const JSON_TOO_LARGE = "the JSON body exceeds this node's size limit; split the request, or upload large data with POST /files";
+export const JSON_TOO_LARGE =
+  "the JSON body exceeds this node's size limit; split the request, or upload large data with POST /files";
 
 const SEND_JSON = 'send it with "Content-Type: application/json"';
 
@@ -75,11 +76,8 @@ const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> =
     'UNSUPPORTED_MEDIA_TYPE',
     `invalid Content-Type header: the body must be JSON, so ${SEND_JSON}`,
   ],
-  FST_ERR_CTP_INVALID_CONTENT_LENGTH: [
-    'BAD_REQUEST',
-    "the body length does not match Content-Length",
-  ],
-  FST_ERR_MAX_PARAM_LENGTH: ['NOT_FOUND', "not found: the id in the path is too long"],
+  FST_ERR_CTP_INVALID_CONTENT_LENGTH: ['BAD_REQUEST', 'the body length does not match Content-Length'],
+  FST_ERR_MAX_PARAM_LENGTH: ['NOT_FOUND', 'not found: the id in the path is too long'],
   FST_ERR_BAD_URL: ['BAD_REQUEST', 'the path is not a valid URL path; percent-encode special characters'],
 };
 

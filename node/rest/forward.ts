@@ -209,7 +209,9 @@ export class Forwarder {
 }
 
 const unreachable = (master: Other): ApiError =>
-  noMaster(`lost the connection to the master (${master.master}) before it responded; try again after the election`);
+  noMaster(
+    `lost the connection to the master (${master.master}) before it responded; try again after the election`,
+  );
 
 async function collect(payload: Readable, limit: number): Promise<Buffer> {
   const chunks: Buffer[] = [];

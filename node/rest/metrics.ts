@@ -22,14 +22,14 @@ export class RestMetrics {
     const registers = [this.#registry];
     this.#requests = new Histogram({
       name: 'fsched_http_request_duration_seconds',
-      help: "Time from the request headers to the end of the response. Status 499 means that the client disconnected.",
+      help: 'Time from the request headers to the end of the response. Status 499 means that the client disconnected.',
       labelNames: ['method', 'route', 'status'],
       buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60, 600],
       registers,
     });
     this.#forwards = new Counter({
       name: 'fsched_http_forward_attempts_total',
-      help: "Attempts to forward a request to the master, by outcome.",
+      help: 'Attempts to forward a request to the master, by outcome.',
       labelNames: ['outcome'],
       registers,
     });
@@ -127,31 +127,36 @@ export class RestMetrics {
 function nodeGauges(registers: Registry[]) {
   const gauge = (name: string, help: string) => new Gauge({ name: `fsched_${name}`, help, registers });
   return {
-    info: new Gauge({ name: 'fsched_build_info', help: "Build information in the labels. The value is always 1.", labelNames: ['version'], registers }),
+    info: new Gauge({
+      name: 'fsched_build_info',
+      help: 'Build information in the labels. The value is always 1.',
+      labelNames: ['version'],
+      registers,
+    }),
     infoAlias: new Gauge({
       name: 'fsched_info',
       help: 'Alias of fsched_build_info.',
       labelNames: ['version'],
       registers,
     }),
-    uptime: gauge('uptime_seconds', "Seconds since the daemon started."),
-    modelVersion: gauge('model_version', "Version of the prediction model in use; 0 is the bundled model."),
+    uptime: gauge('uptime_seconds', 'Seconds since the daemon started.'),
+    modelVersion: gauge('model_version', 'Version of the prediction model in use; 0 is the bundled model.'),
     diskFreeBytes: gauge('disk_free_bytes', "Free bytes on the node's most constrained file system."),
-    diskReserveBytes: gauge('disk_reserve_bytes', "Disk space reserved for the Raft log, in bytes."),
-    term: gauge('term', "Current Raft term."),
+    diskReserveBytes: gauge('disk_reserve_bytes', 'Disk space reserved for the Raft log, in bytes.'),
+    term: gauge('term', 'Current Raft term.'),
     commitIndex: gauge('commit_index', 'Index of the last committed entry.'),
     appliedIndex: gauge('applied_index', 'Index of the last applied entry.'),
     masterKnown: gauge('master_known', '1 when this node knows a master.'),
-    troubles: gauge('troubles', "Number of health warnings on this node; /healthz lists them."),
+    troubles: gauge('troubles', 'Number of health warnings on this node; /healthz lists them.'),
     dropped: new Counter({
       name: 'fsched_consensus_frames_dropped_total',
-      help: "Raft frames that this node dropped, by sender and reason.",
+      help: 'Raft frames that this node dropped, by sender and reason.',
       labelNames: ['peer', 'objection'],
       registers,
     }),
     starts: new Counter({
       name: 'fsched_programs_started_total',
-      help: "Programs that this node started. A warm start uses a pre-started process.",
+      help: 'Programs that this node started. A warm start uses a pre-started process.',
       labelNames: ['start'],
       registers,
     }),
@@ -165,10 +170,10 @@ function clusterGauges(registers: Registry[]) {
   return {
     members: gauge('members', 'Members of the cluster.', ['alive']),
     queued: gauge('queued_runs', 'Runs in the queue.'),
-    longestWait: gauge('longest_wait_seconds', "Queue time of the oldest run that is eligible to start."),
+    longestWait: gauge('longest_wait_seconds', 'Queue time of the oldest run that is eligible to start.'),
     running: gauge('running_runs', 'Runs in progress.'),
-    generosity: gauge('generosity', "Current generosity, which controls how many spare ways runs receive."),
-    tableVersion: gauge('table_version', "Number of changes to each replicated table.", ['table']),
+    generosity: gauge('generosity', 'Current generosity, which controls how many spare ways runs receive.'),
+    tableVersion: gauge('table_version', 'Number of changes to each replicated table.', ['table']),
     ways: gauge('ways', 'Ways of an LLC domain.', ['node', 'domain']),
     freeWays: gauge('free_ways', 'Free ways of an LLC domain.', ['node', 'domain']),
   };

@@ -13,7 +13,7 @@ const KeyHeader = Type.Object({
       maxLength: 255,
       pattern: '^[ -~]*$',
       description:
-        "A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again.",
+        'A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again.',
     }),
   ),
 });
@@ -36,7 +36,7 @@ export function registerOpenApi(app: App, version: string): void {
         title: 'fsched',
         version,
         description:
-          "Decentralised Function-as-a-Service scheduler. Every node serves this API and forwards requests to the master where needed. With \"Cache-Control: max-stale\", a GET is served from the node's local state, and the Age header gives its maximum age. The Fsched-Tenant header selects a tenant that the token can access. Errors have the form {\"message\", \"code\"}, including the 400, 408, 431 and 503 responses that a node can send before it reads a request.",
+          'Decentralised Function-as-a-Service scheduler. Every node serves this API and forwards requests to the master where needed. With "Cache-Control: max-stale", a GET is served from the node\'s local state, and the Age header gives its maximum age. The Fsched-Tenant header selects a tenant that the token can access. Errors have the form {"message", "code"}, including the 400, 408, 431 and 503 responses that a node can send before it reads a request.',
         license: { name: 'GPL-3.0-only', identifier: 'GPL-3.0-only' },
       },
       servers: [{ url: '/', description: 'The node that served this document.' }],
@@ -46,14 +46,14 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'runs', description: 'Executions and their output.' },
         { name: 'arrays', description: 'Many runs of one function, managed together.' },
         { name: 'files', description: 'Input and output files of runs.' },
-        { name: 'schedules', description: 'Functions that are run by the clock.' },
+        { name: 'schedules', description: 'Cron schedules.' },
         { name: 'triggers', description: 'Functions that consume RabbitMQ queues.' },
-        { name: 'webhooks', description: 'Who is told when runs are over.' },
+        { name: 'webhooks', description: 'Notifications of finished runs.' },
         { name: 'cluster', description: 'Members, capacity and health.' },
-        { name: 'predictor', description: "Prediction of cache needs." },
-        { name: 'tenants', description: "Tenants, quotas and usage." },
-        { name: 'access', description: "Tokens and the audit log." },
-        { name: 'node', description: "Endpoints that each node serves locally." },
+        { name: 'predictor', description: 'Prediction of cache needs.' },
+        { name: 'tenants', description: 'Tenants, quotas and usage.' },
+        { name: 'access', description: 'Tokens and the audit log.' },
+        { name: 'node', description: 'Endpoints that each node serves locally.' },
       ],
       components: {
         securitySchemes: {

@@ -46,7 +46,11 @@ export function traceRequest(
         'http.route': route,
         ...(writableFinished && { 'http.response.status_code': statusCode }),
       },
-      error: !writableFinished ? "the client disconnected" : statusCode >= 500 ? `status ${statusCode}` : null,
+      error: !writableFinished
+        ? 'the client disconnected'
+        : statusCode >= 500
+          ? `status ${statusCode}`
+          : null,
     });
   });
 }

@@ -9,7 +9,7 @@ import type { RestBackend } from './backend.ts';
 
 const PURPOSES = RunSpec.properties.purpose.enum;
 const ATTEMPTS = ['first', 'second'] as const;
-const COUNTED = "Recorded by the current master; sum over all nodes.";
+const COUNTED = 'Recorded by the current master; sum over all nodes.';
 
 /** @returns a call that ends the counting */
 export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onRunProgress'>): Cancel {

@@ -87,7 +87,10 @@ function endSlow(
   const { socket } = request;
   if (what === 'answer' || response.headersSent || !socket.writable) socket.destroy();
   else
-    answerAtOnce(socket, new ApiError('REQUEST_TIMEOUT', "the request body arrived too slowly: retry on a faster connection"));
+    answerAtOnce(
+      socket,
+      new ApiError('REQUEST_TIMEOUT', 'the request body arrived too slowly: retry on a faster connection'),
+    );
 }
 
 const REST = { subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
@@ -189,7 +192,7 @@ class FastifyRestServer implements RestServer {
 
   async start(): Promise<{ readonly host: string; readonly port: number }> {
     const { tls, functionUrls } = this.#options;
-    if (this.#state !== 'new') throw new RestServerError('STOPPED', "the REST server was already started");
+    if (this.#state !== 'new') throw new RestServerError('STOPPED', 'the REST server was already started');
     if (tls !== null) await this.#startTls(tls);
     const address = await listen(this.#app, this.#options, REST);
     const scheme = tls === null ? 'http' : 'https';
@@ -222,11 +225,14 @@ class FastifyRestServer implements RestServer {
       const trouble = certificateTrouble(pair, this.#deps.clock.nowMs());
       if (trouble?.refused) throw new TlsError('CERTIFICATE', trouble.message);
       this.#show(pair);
-      logger.info({ validTo: new Date(pair.validToMs).toISOString() }, "certificate reloaded");
+      logger.info({ validTo: new Date(pair.validToMs).toISOString() }, 'certificate reloaded');
       if (trouble !== null) logger.warn({}, trouble.message);
     } catch (error) {
       if (!(error instanceof TlsError)) throw error;
-      logger.error({ err: error }, `reload failed, so the previous certificate stays in use: ${error.message}`);
+      logger.error(
+        { err: error },
+        `reload failed, so the previous certificate stays in use: ${error.message}`,
+      );
     }
   }
 

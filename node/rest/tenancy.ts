@@ -27,7 +27,10 @@ export function reachOf({ headers, principal }: FastifyRequest): Reach {
   if (!isValid(TenantName, asked))
     throw new ApiError('BAD_REQUEST', `the header Fsched-Tenant must be ${expected(TenantName)}`);
   if (bound !== null && !isWithin(asked, bound))
-    throw new ApiError('FORBIDDEN', `the token is restricted to tenant ${bound} and cannot access tenant ${asked}`);
+    throw new ApiError(
+      'FORBIDDEN',
+      `the token is restricted to tenant ${bound} and cannot access tenant ${asked}`,
+    );
   return { own: asked, within: asked };
 }
 

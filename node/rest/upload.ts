@@ -36,7 +36,10 @@ export function exceededLimit({ url = '', headers }: IncomingMessage, options: R
 }
 
 export const tooLarge = (limit: number): ApiError =>
-  new ApiError('TOO_LARGE', `the file is larger than ${limit} bytes, this node's limit: send a smaller file, or raise --max-upload-bytes (--max-file-bytes for /files)`);
+  new ApiError(
+    'TOO_LARGE',
+    `the file is larger than ${limit} bytes, this node's limit: send a smaller file, or raise --max-upload-bytes (--max-file-bytes for /files)`,
+  );
 
 /** A refusal of the backend that came before the whole file was read. */
 class Refused extends Error {}
@@ -83,7 +86,7 @@ export async function receiveUpload(
   } catch (error) {
     // The backend gave up on the content before it answered, and the copying noticed first: its answer is the cause.
     const abandoned = file?.destroyed === true && !(error instanceof ApiError);
-    file?.destroy(new Error("the upload was interrupted"));
+    file?.destroy(new Error('the upload was interrupted'));
     if ((error instanceof Refused || abandoned) && creating !== null) return unwrap(await creating);
     // The backend fails too, as its content was destroyed; the client is told the cause.
     creating?.catch(() => {});
@@ -238,13 +241,13 @@ function toFormError(error: unknown): unknown {
   if (code === 'FST_PARTS_LIMIT' || code === 'FST_FIELDS_LIMIT') {
     return new ApiError(
       'BAD_REQUEST',
-      "the form has too many fields; the allowed ones are \"file\", \"name\", \"command\", \"entry\", \"environment\", \"secrets\", \"settings\", \"warm\", \"max_running\", \"memory_bytes\" and \"cpus\"",
+      'the form has too many fields; the allowed ones are "file", "name", "command", "entry", "environment", "secrets", "settings", "warm", "max_running", "memory_bytes" and "cpus"',
     );
   }
   // Whatever else busboy says is about the form's syntax; the backend's own exceptions come by `creating`.
   const api = toApiError(error);
   if (api !== null || /multipart|boundary|terminated|header/i.test(error.message)) {
-    return new ApiError('BAD_REQUEST', "the multipart form is malformed or truncated; send it again");
+    return new ApiError('BAD_REQUEST', 'the multipart form is malformed or truncated; send it again');
   }
   return error;
 }

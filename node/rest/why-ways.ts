@@ -8,15 +8,17 @@ export function whyWays({ spec, assignment, result }: Run): string | null {
   if (spec.purpose !== 'run') return null;
   if (choice === null && !sensitive) return 'it reserves less than one CPU, so it uses the shared cache pool';
   if (spec.sizeGuess !== undefined) return 'its input size was guessed, so its cache need is unknown';
-  if (choice === null) return "its cache need is not known yet, so it gets an equal share";
-  if (!sensitive) return "it does not benefit from dedicated cache, so it uses the shared pool";
+  if (choice === null) return 'its cache need is not known yet, so it gets an equal share';
+  if (!sensitive) return 'it does not benefit from dedicated cache, so it uses the shared pool';
   const { needed, maxSlowdown, expectedSlowdown } = choice;
   const enough = `${plural(needed, 'way')} ${needed === 1 ? 'keeps' : 'keep'} it within ${percent(maxSlowdown)} of its time with the whole cache`;
   if (assignment === null) return enough;
   const alone = `alone it would have had ${choice.ways} and been ${percent(expectedSlowdown)} slower than with the whole cache`;
   if (assignment.ways < needed) {
     const instead =
-      yields === true ? "so it started with fewer and shares the remaining ways" : "so it has the whole cache";
+      yields === true
+        ? 'so it started with fewer and shares the remaining ways'
+        : 'so it has the whole cache';
     return `${enough}; too few were available, ${instead}; ${alone}`;
   }
   if (yields === true && result?.enforcement === 'shared')

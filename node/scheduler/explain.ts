@@ -6,11 +6,11 @@ import type { Step } from './plan.ts';
 
 /** The codes that come from the planner rather than from a plugin. */
 export const PLANNER_REASONS = {
-  fit: 'had room for it',
+  fit: 'had capacity for it',
   overcommit: 'had too few ways free, so best-effort runs share them',
-  'fewer-ways': 'had fewer ways free than help it',
+  'fewer-ways': 'had fewer ways free than it benefits from',
   'looser-fit': 'had more ways free, which are left for larger runs',
-  tie: 'had room as well',
+  tie: 'also had capacity',
 } as const;
 
 export function explain(step: Step, nameOf: (node: NodeId) => string): Explanation {

@@ -28,8 +28,8 @@ export function describeExplanation({ node, code, others, omitted }: Explanation
     const text = TEXTS.get(reason.code) ?? `(${reason.code})`;
     return `${reason.nodes.join(', ')} ${typeof text === 'string' ? text : text(demand)}`;
   });
-  if (others.length === 0) clauses.push('no other node was heard');
-  if (omitted > 0) clauses.push(`nothing is kept of ${plural(omitted, 'other node')}`);
+  if (others.length === 0) clauses.push('no other node was responsive');
+  if (omitted > 0) clauses.push(`${plural(omitted, 'other node')} not recorded`);
   return clauses.join('; ');
 }
 
@@ -45,19 +45,19 @@ export function describeWait(
 ): string {
   const { requires = [], needs } = demand;
   if (nearest === null) {
-    const which = requires.length === 0 ? 'that it may go to' : `with the label ${requires.join(' and ')}`;
+    const which = requires.length === 0 ? 'that it may use' : `with the label ${requires.join(' and ')}`;
     const rich = needs === undefined ? '' : ` and could give it ${formatNeeds(needs)}`;
     return `no node ${which} takes runs now${rich}`;
   }
   const { node, domain, freeWays } = nearest;
   const least = waysOn(nearest, rangeOn(nearest, demand).least);
   const wish = isAlone(demand)
-    ? 'has the domain for itself'
+    ? 'needs a whole LLC domain'
     : `needs ${least} ways and ${formatNeeds({ ...needs, cpus: reservedCpus(demand) })}`;
   const where = `LLC domain ${domain} of ${nameOf(node)}`;
   const memory =
     needs?.memoryBytes === undefined ? '' : ` and ${formatBytes(room.freeBytes(node))} of memory`;
-  return `it ${wish}, and the nearest to that, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
+  return `it ${wish}; the closest match, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
 }
 
 /** As in "it needs …". */

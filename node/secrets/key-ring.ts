@@ -100,7 +100,7 @@ function parse(file: string, text: string): Keys {
   const known = check(KeyFile, found);
   if (!known.ok) {
     throw new KeyRingError(
-      `the keys of the cluster in ${file} can't be read (damaged, or of a newer version): remove the file, and this node gets them from other members; where it is the only one, hand the secrets in again`,
+      `the keys of the cluster in ${file} can't be read (damaged, or of a newer version): remove the file, and this node gets them from other members; if it is the only member, submit the secrets again`,
     );
   }
   const keys = known.value.keys.map((hex) => Uint8Array.from(Buffer.from(hex, 'hex')));

@@ -452,7 +452,7 @@ export class DaemonBackend implements RestBackend {
   #visibleTask(taskId: string, within: string | null): Answer<Task> {
     const task = taskOf(this.#deps.tables, { taskId, within });
     if (task) return succeed(task);
-    return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists what there is` });
+    return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
   }
 
   async #withMaster<T>(work: (master: Master) => Promise<Answer<T>>): Promise<Answer<T>> {

@@ -122,7 +122,7 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
   if (status.leader === null) reasons.push('there is no master: start the members that are down');
   for (const { member, host } of down) {
     reasons.push(
-      `${member.name} (${host}) is not heard: start it, or remove it with: fsched workers remove ${member.id}`,
+      `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched workers remove ${member.id}`,
     );
   }
   for (const { member, host, alive, capacity } of members) {
@@ -131,7 +131,7 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
   }
   const spare = Math.ceil(voters.length / 2) - 1 - votersDown;
   if (votersDown > 0 && spare <= 0)
-    reasons.push('one more voter down and there is no master: bring one back now');
+    reasons.push('one more voter failure would break the quorum: bring a voter back now');
   return reasons;
 }
 
@@ -166,7 +166,7 @@ function clockReasons(
     if (Math.abs(aheadMs - usual) < SKEW_MS) return [];
     const how = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'}`;
     return [
-      `${member.name} (${host}): its clock is ${how} that of the others: let it keep time, by chrony say`,
+      `${member.name} (${host}): its clock is ${how} that of the others: synchronize it, for example with chrony`,
     ];
   });
 }

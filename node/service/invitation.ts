@@ -55,8 +55,8 @@ export async function invite(host: string, dependencies: InvitationDependencies)
   }
   const { peer, response, tokenId } = outcome.value;
   if (response.type !== 'accepted') {
-    const message = response.type === 'refused' ? response.message : 'it gave an answer that does not fit';
-    return fail({ code: 'CONFLICT', message: `worker node ${host} did not come: ${message}` });
+    const message = response.type === 'refused' ? response.message : 'it sent an unexpected response';
+    return fail({ code: 'CONFLICT', message: `worker node ${host} did not join: ${message}` });
   }
   if (response.member.id !== peer || tokenId === null) {
     return fail({ code: 'CONFLICT', message: `worker node ${host} gave the id of another node` });

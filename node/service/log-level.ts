@@ -19,7 +19,7 @@ export async function setLogLevel(
 ): Promise<Answer<void>> {
   const member = tables.member(id);
   if (member === undefined)
-    return fail({ code: 'NOT_FOUND', message: `${id} is no member; see /cluster/workers` });
+    return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
   const masterTerm = consensus.status().term;
   const answer = await mesh.call(id, { type: 'log-level', level, masterTerm });
   if (answer.ok && answer.value.type === 'ok') return succeed(undefined);
@@ -27,8 +27,8 @@ export async function setLogLevel(
     ? answer.error.message
     : answer.value.type === 'refused'
       ? answer.value.message
-      : 'it gave an answer that does not fit';
-  const advice = 'see that it runs, and that it is of this version';
+      : 'it sent an unexpected response';
+  const advice = 'check that it is running and has this version';
   return fail({
     code: 'UNAVAILABLE',
     message: `${member.name} did not change its log level: ${why}; ${advice}`,

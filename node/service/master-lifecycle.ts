@@ -86,7 +86,7 @@ export class MasterLifecycle {
       this.#deps.watch.abandon({
         code: 'NO_MASTER',
         message:
-          'the cluster has had no master for a while; the run goes on, ask /runs when there is one again',
+          'the cluster has had no master for a while; the run continues, check GET /runs once a master is elected',
         retryAfterSeconds: 5,
       }),
     );

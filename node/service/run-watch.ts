@@ -36,7 +36,11 @@ export class RunWatch {
 
   stop(): void {
     for (const stop of this.#stops) stop();
-    this.abandon({ code: 'UNAVAILABLE', message: 'this node stops; ask another one', retryAfterSeconds: 1 });
+    this.abandon({
+      code: 'UNAVAILABLE',
+      message: 'this node is stopping; use another one',
+      retryAfterSeconds: 1,
+    });
   }
 
   /** The run when it is over; after `waitMs` as it then is. An abort of `signal` ends the waiting, not the run. */
@@ -59,7 +63,7 @@ export class RunWatch {
         resolve(failure);
       };
       const onAbort = (): void =>
-        done({ code: 'UNAVAILABLE', message: 'the client went away; the run goes on' });
+        done({ code: 'UNAVAILABLE', message: 'the client disconnected; the run continues' });
       const waiters = this.#waiters.get(runId) ?? new Set<Waiter>();
       this.#waiters.set(runId, waiters.add(done));
       const cancelTimer = waitMs === null ? () => {} : this.#clock.after(waitMs, () => done(null));

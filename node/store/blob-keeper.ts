@@ -118,7 +118,7 @@ export class BlobKeeper {
   /** What fails, as on a disk that breaks, comes again with the next round. */
   #try(work: () => Promise<void>): void {
     work().catch((error: unknown) => {
-      this.#deps.logger.error({ err: error }, 'stored files could not be looked after');
+      this.#deps.logger.error({ err: error }, 'blob maintenance failed');
     });
   }
 

@@ -40,7 +40,7 @@ export class IntactBlobs {
     if (damaged === null || this.#deps.clock.nowMs() - damaged.atMs > TOLD_MS) return null;
     const { count, path, atMs } = damaged;
     const files = count === 1 ? 'a stored file was' : `${count} stored files were`;
-    return `${files} damaged and dropped, last at ${new Date(atMs).toISOString()}: see who writes to ${dirname(path)}, and whether its disk is sound`;
+    return `${files} damaged and dropped, last at ${new Date(atMs).toISOString()}: check what writes to ${dirname(path)}, and whether its disk is healthy`;
   }
 
   /** The file was just written, and its bytes have this hash. */

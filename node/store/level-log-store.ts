@@ -125,11 +125,11 @@ async function checkFormat(database: Database, directory: string): Promise<boole
     await upgradeFormat2(database);
     return false;
   }
-  if (found !== null) throw foreign(directory, `it is of the format ${JSON.stringify(found.slice(0, 40))}`);
+  if (found !== null) throw foreign(directory, `it has the format ${JSON.stringify(found.slice(0, 40))}`);
   for await (const key of database.keys({ limit: 1 })) {
     throw foreign(
       directory,
-      `it is a database of something else, with the key ${JSON.stringify(key.slice(0, 40))}`,
+      `it is another program's database, with the key ${JSON.stringify(key.slice(0, 40))}`,
     );
   }
   await database.put(FORMAT_KEY, formatAt(BASE_LEVEL), { sync: true });

@@ -13,9 +13,9 @@ export const damaged = (directory: string, detail: string, cause?: unknown): Log
   new LogStoreError(
     'DAMAGED',
     `the log in ${directory} is damaged (${detail}), and what it acknowledged may be missing; ` +
-      'where other members are up, take this node out there ("fsched workers", "fsched workers remove ID"), ' +
+      'if other members are up, remove this node there ("fsched workers", "fsched workers remove ID"), ' +
       `move the whole directory ${dirname(directory)} away, and join with a new token ("fsched token create --join"); ` +
-      'where no others are left, see what can be kept of it: fsched recover',
+      'if no others are left, salvage the log with: fsched recover',
     { cause },
   );
 
@@ -56,7 +56,7 @@ export function storeFailure(directory: string, error: unknown): LogStoreError {
   const code: LogStoreErrorCode = codes.includes('LEVEL_DATABASE_NOT_OPEN') ? 'CLOSED' : 'DISK';
   return new LogStoreError(
     code,
-    `the log in ${directory} can't be read or written (${detail}); see that its disk works and that this user may write there`,
+    `the log in ${directory} can't be read or written (${detail}); check that its disk works and that this user may write there`,
     { cause: error },
   );
 }

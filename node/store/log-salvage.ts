@@ -68,7 +68,7 @@ export async function salvageLog(directory: string): Promise<Salvage | null> {
     const { image } = await store.load();
     for (let number = 0; number < (image?.chunks ?? 0); number += 1) {
       if ((await store.readChunk(image?.at.index ?? 0, number)) === null)
-        throw damaged(directory, 'the state that it begins with is not whole');
+        throw damaged(directory, 'its snapshot is incomplete');
     }
     return null;
   } catch (error) {

@@ -128,7 +128,8 @@ export class PatientLogStore implements LogStore {
       try {
         this.#store ??= await this.#deps.open();
         const value = await work(this.#store);
-        if (this.#waits) this.#deps.logger.info({ tries }, 'the log goes on: its disk has room again');
+        if (this.#waits)
+          this.#deps.logger.info({ tries }, 'log writes resumed: the disk has free space again');
         this.#waits = false;
         return value;
       } catch (error) {
@@ -142,7 +143,7 @@ export class PatientLogStore implements LogStore {
   async #wait(error: LogStoreError, tries: number): Promise<void> {
     const { onFull, makeRoom, clock, logger } = this.#deps;
     if (!this.#waits || tries % TRIES_BETWEEN_WORDS === 0)
-      logger.error({ err: error }, 'the log waits: its disk is full, free some space');
+      logger.error({ err: error }, 'log writes are blocked: the disk is full, free some space');
     this.#waits = true;
     const store = this.#store;
     this.#store = null;

@@ -44,7 +44,7 @@ export class PushIntake implements PushGate {
 
   async refuse(from: NodeId, sha256: string, size: number): Promise<BlobFailure | null> {
     if (!(await this.#deps.isMaster(from))) {
-      return refused('only the master brings files, and this node knows another one');
+      return refused('only the master may push files, and this node knows a different master');
     }
     if (size > this.#maxBytes) {
       return refused(

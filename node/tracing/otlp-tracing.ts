@@ -39,8 +39,8 @@ class WatchedExporter extends OTLPTraceExporter {
     super.export(spans, (result) => {
       const works = result.error === undefined;
       if (works !== this.#works) {
-        if (works) this.#logger.info({}, 'the collector takes traces again');
-        else this.#logger.warn({ reason: result.error?.message }, 'the collector of traces takes none');
+        if (works) this.#logger.info({}, 'trace export resumed');
+        else this.#logger.warn({ reason: result.error?.message }, 'trace export failed');
       }
       this.#works = works;
       done(result);

@@ -92,7 +92,7 @@ export class Allocation {
     try {
       await this.releaseWays();
     } catch (error) {
-      this.#deps.logger.error({ err: error, runId: this.#request.runId }, 'ways could not be given back');
+      this.#deps.logger.error({ err: error, runId: this.#request.runId }, 'ways could not be released');
     }
     await this.#user?.release(isClean);
     this.#user = null;

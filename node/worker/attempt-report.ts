@@ -68,7 +68,7 @@ const isOfNode = (ending: AttemptEnding): boolean =>
 export function sound(report: AttemptReport): AttemptReport {
   const fits: boolean = isValid(AttemptReport, report);
   if (fits) return report;
-  const error = `its result can't be told: ${explain(AttemptReport, report)}`;
+  const error = `its result can't be reported: ${explain(AttemptReport, report)}`;
   return { ...report, state: 'failed', result: null, error };
 }
 
@@ -102,7 +102,7 @@ function judge(
 }
 
 const NO_EXEC =
-  'the directory of runs on this node is mounted noexec, so only what an interpreter reads can be started there, and no compiled program: mount it with exec, or name another place with --data-dir';
+  'the directory of runs on this node is mounted noexec, so scripts can start there but compiled programs cannot: mount it with exec, or name another place with --data-dir';
 
 const describeException = ({ type, message }: HandlerException): string =>
   message === '' ? type : `${type}: ${message}`;
@@ -124,7 +124,7 @@ function describeFailure(exitStatus: number, signal: string | null): string {
     return 'the program was killed (SIGKILL), but not by this node: the machine may have run out of memory';
   }
   if (signal === 'SIGXFSZ') {
-    return 'the program wrote a file larger than a run may keep on disk on this node; let it write less, or raise --disk-limit';
+    return "the program wrote a file larger than this node's disk limit per run; let it write less, or raise --disk-limit";
   }
   if (signal !== null) return `the program was ended by ${signal}; its standard error may say why`;
   if (exitStatus === 126 || exitStatus === NOT_STARTED_STATUS) {
@@ -141,7 +141,7 @@ function readStatus(exitStatus: number): string {
   const [name] = Object.entries(constants.signals).find(([, number]) => 128 + number === exitStatus) ?? [];
   if (name === undefined) return '';
   const memory = name === 'SIGKILL' ? ', as when the machine has no memory left' : '';
-  return `, which it chose, or which says that something it started was ended by ${name}${memory}`;
+  return `, which is its own status or means that a child process was ended by ${name}${memory}`;
 }
 
 function toResult(

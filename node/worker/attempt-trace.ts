@@ -39,7 +39,7 @@ export class AttemptTrace {
     if (tracing === undefined || this.#at === undefined || this.program === undefined) return;
     const { runId, attempt, traceparent = null } = this.#dispatch;
     const result = report?.result ?? null;
-    const error = report === null ? 'nothing came of it' : report.error;
+    const error = report === null ? 'the attempt had no result' : report.error;
     if (result !== null && result.pid !== null)
       tracing.tell({
         at: this.program,

@@ -63,7 +63,7 @@ export async function resolveProgram(
     return fail({ code: 'NOT_EXECUTABLE', message });
   }
   const where = program.includes('/')
-    ? 'does not exist, or lies where programs may not look'
+    ? 'does not exist, or is not accessible to programs'
     : 'was not found in the PATH of the node';
   const message = `the program "${program}" ${where}; install it on every node, or give another command`;
   return fail({ code: 'NOT_FOUND', message });

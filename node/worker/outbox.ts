@@ -34,7 +34,7 @@ export class Outbox {
       const delivery = await unlessAborted(quit, this.#try(report));
       if (delivery === 'accepted' || delivery === 'stale') return delivery;
       const delayMs = spread(backOff(RETRY, failures), random);
-      logger.debug({ runId, attempt, delayMs }, 'report was not taken; it is tried again');
+      logger.debug({ runId, attempt, delayMs }, 'report was not accepted and will be retried');
       await pause(clock, delayMs, quit);
     }
     return null;

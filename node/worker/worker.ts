@@ -242,7 +242,7 @@ export class Worker implements AsyncDisposable {
             : attempt.trace.step(
                 'file',
                 () => this.#fetch(attempt),
-                (path) => (path === null ? 'nobody has it' : null),
+                (path) => (path === null ? 'no member has it' : null),
               ),
         ]);
     if (noUser !== null) return this.#decline(attempt, noUser);
@@ -251,7 +251,7 @@ export class Worker implements AsyncDisposable {
       return this.#decline(attempt, { code, message: 'the attempt was given up before it started' });
     }
     if (file === null && !usesBundle(dispatch)) {
-      const message = `the file of task ${dispatch.taskId} is neither here nor to be had from another member`;
+      const message = `the file of task ${dispatch.taskId} is not available from any reachable member`;
       return this.#decline(attempt, { code: 'NO_TASK_FILE', message });
     }
     this.#fences.accept(dispatch.runId, dispatch);
@@ -269,7 +269,7 @@ export class Worker implements AsyncDisposable {
     try {
       return await this.#deps.taskFile(attempt.dispatch, attempt.abandoned);
     } catch (error) {
-      this.#deps.logger.warn({ err: error, runId: attempt.dispatch.runId }, 'task file could not be had');
+      this.#deps.logger.warn({ err: error, runId: attempt.dispatch.runId }, 'task file could not be fetched');
       return null;
     }
   }
@@ -281,7 +281,7 @@ export class Worker implements AsyncDisposable {
       if (ended === null)
         return this.#deps.logger.warn(
           { runId: attempt.dispatch.runId },
-          'a run had no room, or its end was missed',
+          'a run had no disk space, or its exit was missed',
         );
       const report = sound(ended);
       told = report;
@@ -291,9 +291,9 @@ export class Worker implements AsyncDisposable {
       const { runId, attempt: number, state } = report;
       const deliver = () => this.#outbox.send(report, attempt.abandoned);
       const delivery = await attempt.trace.step('result', deliver);
-      this.#deps.logger.debug({ runId, attempt: number, state, delivery }, 'attempt is over');
+      this.#deps.logger.debug({ runId, attempt: number, state, delivery }, 'attempt finished');
     } catch (error) {
-      this.#deps.logger.error({ err: error, runId: attempt.dispatch.runId }, 'attempt broke down');
+      this.#deps.logger.error({ err: error, runId: attempt.dispatch.runId }, 'attempt failed unexpectedly');
     } finally {
       attempt.trace.end(told);
       await this.#drop(attempt);

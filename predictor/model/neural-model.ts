@@ -23,7 +23,7 @@ import { trainInThread } from './training-thread.ts';
 import { decodeWeights } from './weights-file.ts';
 
 const DESCRIPTION =
-  'a neural network over measured points, in bytes of cache; its band holds the slowdown in 9 of 10 cases';
+  'a neural network over measured points, in bytes of cache, with a 90 % prediction interval';
 
 /** V8 compiles what has run some times: until then a prediction takes up to 20 ms. The pause is for its compiler. */
 const WARM_UP = { predictions: 16, pauseMs: 10 } as const;

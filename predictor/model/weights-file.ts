@@ -85,7 +85,7 @@ export function decodeWeights(bytes: Uint8Array): Parsed {
   if (magic !== MAGIC) {
     return {
       ok: false,
-      error: `this is no weights file of this version of fsched (it begins with ${JSON.stringify(magic)})`,
+      error: `this is not a weights file of this version of fsched (it begins with ${JSON.stringify(magic)})`,
     };
   }
   const end = bytes.length - DIGEST_BYTES;

@@ -71,7 +71,7 @@ export function profileSvg({ title, cache, portraits }: ProfilePicture): string 
     height: HEIGHT,
     label: `${title}: slowdown with less cache`,
     title,
-    subtitle: 'how much longer it takes with so much cache than with all that it could use',
+    subtitle: 'slowdown by cache size, relative to an unlimited cache',
     lines: Object.fromEntries(COLOURS.map((colours, i) => [`size${i}`, colours])),
     parts,
   });

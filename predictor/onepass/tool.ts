@@ -51,7 +51,7 @@ const FLAGS = [
 const COMPILER = 'cc';
 const LIMIT_MS = 60_000;
 const NO_PLATFORM = `there is none for this kind of machine (${process.arch})`;
-const INSTALL = 'install valgrind and gcc, as by: apt-get install valgrind gcc';
+const INSTALL = 'install valgrind and gcc, for example with: apt-get install valgrind gcc';
 
 export interface OnePassTool {
   readonly valgrind: string;
@@ -82,7 +82,7 @@ export async function findOnePass(valgrind: string, cache: string): Promise<Outc
     return succeed({ valgrind, folder, program, others });
   } catch (error) {
     const reason = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
-    return fail(`it can't be made here (${reason}); ${INSTALL}`);
+    return fail(`it can't be built here (${reason}); ${INSTALL}`);
   }
 }
 

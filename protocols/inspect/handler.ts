@@ -34,10 +34,11 @@ export async function serveInspection(
   const reader = new StreamReader(stream);
   await within(stream, INSPECT_LIMIT_MS, timers, async () => {
     const request = await readMessage(reader, InspectRequest, MAX_REQUEST_BYTES);
-    if (request.member && !peerIsMember) throw new WireError('ABORTED', 'the peer is no member');
+    if (request.member && !peerIsMember) throw new WireError('ABORTED', 'the peer is not a member');
     if (!request.member) {
       const hello = await readHello(reader);
-      if (hello.purpose !== INSPECT_PURPOSE) throw new WireError('MALFORMED', 'the purpose is another');
+      if (hello.purpose !== INSPECT_PURPOSE)
+        throw new WireError('MALFORMED', 'the proof has a different purpose');
       const ends = { dialler: peer, answerer: self };
       const proved = await proveAsAnswerer(stream, reader, hello, lookUp, ends, judge);
       if (!proved.ok) return finishWriting(stream);

@@ -74,5 +74,5 @@ async function readRequest(
   const proved = { purpose, about: Uint8Array.from(about) };
   const isKind = (request.type === 'invite') === (bearer === null);
   if (isKind && isDeepStrictEqual(purposeOf(request), proved)) return request;
-  throw new WireError('MALFORMED', 'the request is another than was proved');
+  throw new WireError('MALFORMED', 'the request differs from the one that was signed');
 }

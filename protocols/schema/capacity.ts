@@ -39,12 +39,12 @@ export type Hold = Value<typeof Hold>;
 
 export const DomainMasks = Type.Object(
   {
-    reserve: WayMask({ description: "Ways reserved for processes outside fsched." }),
-    foreign: WayMask({ description: "Ways allocated by other programs that use resctrl." }),
-    io: WayMask({ description: "Ways shared with I/O devices." }),
-    pool: WayMask({ description: "Ways of the shared pool; 0 while it has no runs." }),
+    reserve: WayMask({ description: 'Ways reserved for processes outside fsched.' }),
+    foreign: WayMask({ description: 'Ways allocated by other programs that use resctrl.' }),
+    io: WayMask({ description: 'Ways shared with I/O devices.' }),
+    pool: WayMask({ description: 'Ways of the shared pool; 0 while it has no runs.' }),
   },
-  { description: "Bit masks of the ways that belong to no single run. Bit n is way n." },
+  { description: 'Bit masks of the ways that belong to no single run. Bit n is way n.' },
 );
 export type DomainMasks = Value<typeof DomainMasks>;
 
@@ -65,18 +65,20 @@ export const DomainCapacity = Type.Object({
   minWays: whole({
     minimum: 1,
     maximum: MAX_WAYS,
-    description: "Minimum ways that the domain can allocate to a run.",
+    description: 'Minimum ways that the domain can allocate to a run.',
   }),
   partitions: Type.Optional(
     whole({
-      description: "Maximum simultaneous partitions, limited by CLOSIDs. Absent without cache allocation.",
+      description: 'Maximum simultaneous partitions, limited by CLOSIDs. Absent without cache allocation.',
     }),
   ),
-  occupancyBytes: nullable(whole({ description: "Cache occupancy of the domain's runs. Null without cache monitoring." })),
+  occupancyBytes: nullable(
+    whole({ description: "Cache occupancy of the domain's runs. Null without cache monitoring." }),
+  ),
   poolBandwidthPercent: nullable(
     whole({
       maximum: 100,
-      description: "Memory bandwidth limit of the shared pool; null without a limit or a pool.",
+      description: 'Memory bandwidth limit of the shared pool; null without a limit or a pool.',
     }),
   ),
 });
@@ -86,12 +88,12 @@ export const RunShare = Type.Object({
   runId: RunId,
   attempt: Attempt,
   domain: DomainId,
-  ways: whole({ minimum: 1, maximum: MAX_WAYS, description: "Ways accounted to the run." }),
+  ways: whole({ minimum: 1, maximum: MAX_WAYS, description: 'Ways accounted to the run.' }),
   hold: Hold,
-  mask: nullable(WayMask({ description: "Bit mask of the ways that the run can fill. Bit n is way n." })),
+  mask: nullable(WayMask({ description: 'Bit mask of the ways that the run can fill. Bit n is way n.' })),
   occupancyBytes: nullable(whole()),
   sensitive: Type.Boolean({
-    description: "Whether the run benefits from dedicated cache. If not, it uses the shared pool.",
+    description: 'Whether the run benefits from dedicated cache. If not, it uses the shared pool.',
   }),
   overcommitted: Type.Optional(
     Type.Boolean({
@@ -103,27 +105,31 @@ export const RunShare = Type.Object({
 export type RunShare = Value<typeof RunShare>;
 
 export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
-  description: "Whether the node enforces way allocations, emulates them, or only accounts for them.",
+  description: 'Whether the node enforces way allocations, emulates them, or only accounts for them.',
 });
 export type NodeEnforcement = Value<typeof NodeEnforcement>;
 
 /** What a node is and has to lend. */
 export const machine = {
-  version: name(64, { description: "fsched version." }),
+  version: name(64, { description: 'fsched version.' }),
   cpus: whole({ maximum: 0xffff }),
   cpuModel: CpuModel,
   memoryBytes: whole(),
   freeMemoryBytes: whole(),
-  load1: amount({ description: "One-minute load average." }),
+  load1: amount({ description: 'One-minute load average.' }),
   enforcement: NodeEnforcement,
   profilers: listOf(name(64), 64, {
-    description: "Profilers available on the node, best first. Newer nodes may report other names.",
+    description: 'Profilers available on the node, best first. Newer nodes may report other names.',
   }),
   modelVersion: nullable(
-    whole({ description: "Model version in use; 0 is the bundled model. Null if the node uses none." }),
+    whole({ description: 'Model version in use; 0 is the bundled model. Null if the node uses none.' }),
   ),
-  takesRuns: Type.Boolean({ description: "Whether the node accepts runs. If not, its health warnings give the reason." }),
-  troubles: listOf(sentence({ maxLength: 1024 }), 16, { description: "Health warnings that need an operator's attention." }),
+  takesRuns: Type.Boolean({
+    description: 'Whether the node accepts runs. If not, its health warnings give the reason.',
+  }),
+  troubles: listOf(sentence({ maxLength: 1024 }), 16, {
+    description: "Health warnings that need an operator's attention.",
+  }),
 };
 
 const Flag = Type.Optional(Type.Literal(true));
@@ -159,7 +165,7 @@ export const CapacityNotice = Type.Refine(
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),
     },
-    { 'x-expected': "a capacity notice with unique domains and no more free ways than total ways" },
+    { 'x-expected': 'a capacity notice with unique domains and no more free ways than total ways' },
   ),
   ({ domains }) =>
     domains.every(({ freeWays, ways }) => freeWays <= ways) &&
@@ -176,16 +182,16 @@ export const TableVersions = Type.Object(
     profiles: whole(),
     runs: whole(),
     models: whole(),
-    observations: whole({ description: "Number of changes to the recorded run times." }),
+    observations: whole({ description: 'Number of changes to the recorded run times.' }),
   },
-  { description: "Number of changes to each replicated table." },
+  { description: 'Number of changes to each replicated table.' },
 );
 /** Counts changes, so that two nodes can tell at a glance whether they hold the same. */
 export type TableVersions = Value<typeof TableVersions>;
 
 export const TableChecksum = Type.Object(
   { number: whole(), sha256: Sha256 },
-  { description: "Checksum of the replicated state, taken every 10,000 changes." },
+  { description: 'Checksum of the replicated state, taken every 10,000 changes.' },
 );
 export type TableChecksum = Value<typeof TableChecksum>;
 

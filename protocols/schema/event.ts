@@ -37,9 +37,16 @@ const reason = (description: string) => sentence({ maxLength: MAX_REASON_LENGTH,
 
 const head = {
   id: EventId,
-  atMs: nullable(moment({ description: "Event time on the master's clock. Null for events from older versions." })),
+  atMs: nullable(
+    moment({ description: "Event time on the master's clock. Null for events from older versions." }),
+  ),
 };
-const node = { node: NodeId, nodeName: nullable(name(64, { description: "Node name. Null if the node left and its name is no longer retained." })) };
+const node = {
+  node: NodeId,
+  nodeName: nullable(
+    name(64, { description: 'Node name. Null if the node left and its name is no longer retained.' }),
+  ),
+};
 /** `tenant` is absent for the default one. */
 const task = { taskId: TaskId, functionName: FunctionName, tenant: Type.Optional(TenantName) };
 const run = { runId: RunId, ...task, purpose: RunSpec.properties.purpose };
@@ -52,54 +59,60 @@ const event = <const T extends string, const P extends Type.TProperties>(
 ) => Type.Object({ type: Type.Literal(type), ...head, ...properties }, { description });
 
 export const ClusterEvent = Type.Union([
-  event('run-queued', "A run was queued. A run that is placed immediately emits only `run-placed`.", run),
-  event('run-placed', "A run was placed on a node.", { ...attempt, domain: DomainId, ways: Ways }),
+  event('run-queued', 'A run was queued. A run that is placed immediately emits only `run-placed`.', run),
+  event('run-placed', 'A run was placed on a node.', { ...attempt, domain: DomainId, ways: Ways }),
   event('run-started', "A run's program started. Runs shorter than about 50 ms omit this event.", attempt),
-  event('run-requeued', "An attempt failed and the run was requeued.", {
+  event('run-requeued', 'An attempt failed and the run was requeued.', {
     ...attempt,
-    reason: reason("Why the attempt failed."),
+    reason: reason('Why the attempt failed.'),
   }),
-  event('run-raced', "A speculative attempt started on another node, because the run is much slower than expected.", {
+  event(
+    'run-raced',
+    'A speculative attempt started on another node, because the run is much slower than expected.',
+    {
+      ...run,
+      ...node,
+      afterSeconds: amount({ description: 'Seconds since the first attempt was placed.' }),
+      expectedSeconds: amount(),
+    },
+  ),
+  event('run-ended', 'A run finished. Emitted once per run, whatever the outcome.', {
     ...run,
-    ...node,
-    afterSeconds: amount({ description: "Seconds since the first attempt was placed." }),
-    expectedSeconds: amount(),
-  }),
-  event('run-ended', "A run finished. Emitted once per run, whatever the outcome.", {
-    ...run,
-    node: nullable({ ...NodeId, description: "Node of the last attempt. Null if the run was never placed." }),
+    node: nullable({ ...NodeId, description: 'Node of the last attempt. Null if the run was never placed.' }),
     nodeName: node.nodeName,
     attempt: Attempt,
     state: oneOf(TERMINAL_STATES),
-    exitStatus: nullable(whole({ maximum: 255, description: "Exit code of the program. Null if the run has no result." })),
-    seconds: nullable(amount({ description: "Wall time of the program." })),
-    error: nullable(reason("The cause of the failure and its remedy.")),
+    exitStatus: nullable(
+      whole({ maximum: 255, description: 'Exit code of the program. Null if the run has no result.' }),
+    ),
+    seconds: nullable(amount({ description: 'Wall time of the program.' })),
+    error: nullable(reason('The cause of the failure and its remedy.')),
   }),
-  event('task-uploaded', "A task was uploaded.", { ...task, size: whole({ description: 'Bytes.' }) }),
-  event('task-benchmarked', "A task was benchmarked at an input size.", {
+  event('task-uploaded', 'A task was uploaded.', { ...task, size: whole({ description: 'Bytes.' }) }),
+  event('task-benchmarked', 'A task was benchmarked at an input size.', {
     ...task,
     ...node,
     inputSize: InputSize,
     profiler: ProfilerName,
   }),
-  event('task-deleted', "A task and its profiles were deleted.", task),
-  event('member-joined', "A node joined the cluster.", node),
-  event('member-left', "A node was removed from the cluster.", node),
-  event('member-drained', "A node was drained and accepts no new runs.", node),
-  event('member-undrained', "A node accepts runs again.", node),
-  event('master-changed', "A master was elected or re-elected.", { ...node, term: Term }),
-  event('model-changed', "The current model version changed.", {
-    version: whole({ description: "Model version; 0 is the bundled model." }),
+  event('task-deleted', 'A task and its profiles were deleted.', task),
+  event('member-joined', 'A node joined the cluster.', node),
+  event('member-left', 'A node was removed from the cluster.', node),
+  event('member-drained', 'A node was drained and accepts no new runs.', node),
+  event('member-undrained', 'A node accepts runs again.', node),
+  event('master-changed', 'A master was elected or re-elected.', { ...node, term: Term }),
+  event('model-changed', 'The current model version changed.', {
+    version: whole({ description: 'Model version; 0 is the bundled model.' }),
   }),
   event(
     'events-missed',
-    "The node no longer retains the requested events up to this id. Later events follow. Use `/runs` for the current state of runs.",
-    { after: { ...EventId, description: "The event id that the client asked to start after." } },
+    'The node no longer retains the requested events up to this id. Later events follow. Use `/runs` for the current state of runs.',
+    { after: { ...EventId, description: 'The event id that the client asked to start after.' } },
   ),
   event(
     'events-ended',
-    "The node no longer receives events and closes the stream. Resume at another node after this id.",
-    { reason: reason("Why the stream ended.") },
+    'The node no longer receives events and closes the stream. Resume at another node after this id.',
+    { reason: reason('Why the stream ended.') },
   ),
 ]);
 export type ClusterEvent = Value<typeof ClusterEvent>;

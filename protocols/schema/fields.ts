@@ -114,7 +114,7 @@ export const Needs = Type.Object({
     whole({
       minimum: 1024 * 1024,
       maximum: 2 ** 50,
-      description: "Memory reservation and limit per run, in bytes.",
+      description: 'Memory reservation and limit per run, in bytes.',
     }),
   ),
   /** Absent: 1. A fraction needs the feature `fractionalCpus`. */
@@ -129,7 +129,7 @@ export const MAX_LABELS = 32;
 export const NodeLabel = Type.String({
   maxLength: 128,
   pattern: '^[A-Za-z0-9][A-Za-z0-9._/-]*(=[A-Za-z0-9._/-]+)?$',
-  description: "Node label: KEY or KEY=VALUE.",
+  description: 'Node label: KEY or KEY=VALUE.',
   'x-expected': 'a label such as gpu or gpu=a100',
   examples: ['gpu=a100'],
 });
@@ -138,7 +138,7 @@ export const NodeLabels = listOf(NodeLabel, MAX_LABELS);
 
 /** How much a node writes into its log, from nothing to everything. */
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug'] as const;
-export const LogLevel = oneOf([...LOG_LEVELS], { description: "Log level of a node." });
+export const LogLevel = oneOf([...LOG_LEVELS], { description: 'Log level of a node.' });
 export type LogLevel = Value<typeof LogLevel>;
 
 export const Sha256 = Type.String({
@@ -183,18 +183,18 @@ export const FileName = Type.String({
   minLength: 1,
   maxLength: MAX_NAME_BYTES,
   pattern: PLAIN_FILE,
-  'x-expected': "a file name without a path",
+  'x-expected': 'a file name without a path',
 });
 
 export const InputSize = whole({
-  description: "Input size, passed to the program as its last argument.",
+  description: 'Input size, passed to the program as its last argument.',
   examples: [1024],
 });
 export const Ways = whole({ minimum: 1, maximum: MAX_WAYS, description: 'Ways of last-level cache.' });
-export const WayBytes = whole({ minimum: 1, maximum: 2 ** 40, description: "Size of one way in bytes." });
+export const WayBytes = whole({ minimum: 1, maximum: 2 ** 40, description: 'Size of one way in bytes.' });
 /** Bit n is way n. */
 export const WayMask = (options: Saying = {}) => whole({ maximum: 0xffff_ffff, ...options });
-export const DomainId = whole({ maximum: 0xffff_ffff, description: "Id of an LLC domain within a node." });
+export const DomainId = whole({ maximum: 0xffff_ffff, description: 'Id of an LLC domain within a node.' });
 export const Term = whole({ description: 'Raft term.' });
 export const Attempt = whole({ maximum: 1_000_000, description: 'Number of the attempt, from 1.' });
 export const Cpus = listOf(whole({ maximum: 0xffff_ffff }), MAX_CPUS, { description: 'Ids of CPUs.' });
@@ -203,11 +203,11 @@ export const MaxSlowdown = Type.Number({
   minimum: 1,
   maximum: 100,
   description:
-    "Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways.",
+    'Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways.',
   examples: [1.05],
 });
 export const Addresses = listOf(name(512), MAX_ADDRESSES, {
-  description: "Mesh multiaddrs without /p2p, most useful first.",
+  description: 'Mesh multiaddrs without /p2p, most useful first.',
 });
 /** As a node tells its own. The longest has the longest name of a host. */
 export const ToldAddresses = listOf(name(300), MAX_TOLD_ADDRESSES);

@@ -82,7 +82,7 @@ export type FunctionStats = Value<typeof FunctionStats>;
 const { sequence: _, ...logFields } = LogEntry.properties;
 
 export const FunctionLog = Type.Object({
-  entries: Type.Array(Type.Object({ ...logFields, node }), { description: "Schedules, oldest first." }),
+  entries: Type.Array(Type.Object({ ...logFields, node }), { description: 'Schedules, oldest first.' }),
   cursor: Type.String({ description: 'Pass this as `cursor` to get only newer entries.' }),
   unreachable,
 });

@@ -61,7 +61,10 @@ export function toScaling(fields: ScalingFields): Scaling | undefined {
 }
 
 export const FunctionConfig = Type.Object({
-  name: Type.Optional({ ...FunctionName, description: "Function name. Default: the file name without its extension." }),
+  name: Type.Optional({
+    ...FunctionName,
+    description: 'Function name. Default: the file name without its extension.',
+  }),
   handler: Type.Optional(
     name(1280, { description: 'Module and function, such as app.handler. Default: the only candidate.' }),
   ),

@@ -6,7 +6,7 @@ export const LimitStatus = Type.Object(
     memory: oneOf(['cgroup', 'sampled']),
     cpus: oneOf(['cgroup', 'none']),
     processes: oneOf(['cgroup', 'prlimit', 'none']),
-    warning: Type.Optional(sentence({ description: "Which limits are not enforced, why, and what to do." })),
+    warning: Type.Optional(sentence({ description: 'Which limits are not enforced, why, and what to do.' })),
   },
   { description: 'How this node enforces the limits of a run.' },
 );

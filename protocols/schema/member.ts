@@ -16,7 +16,7 @@ export type NewMember = Value<typeof NewMember>;
 export const Member = Type.Object({
   ...NewMember.properties,
   addresses: Addresses,
-  mayVote: Type.Boolean({ description: "Whether the node can become a voter." }),
+  mayVote: Type.Boolean({ description: 'Whether the node can become a voter.' }),
   /** The join token that it proved; null: it founded the cluster, or came in before tokens had ids. */
   joinedBy: nullable(TokenId),
   joinedAtMs: moment(),

@@ -10,25 +10,28 @@ export const PREDICTION_BACKEND = 'cpu';
 
 const ModelScore = Type.Object(
   {
-    loss: Type.Number({ description: "Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted." }),
-    within: Type.Number({ description: "Fraction of allocations with at most 5 % slowdown." }),
-    waysRatio: Type.Number({ description: "Ways chosen, relative to the minimum sufficient ways." }),
-    questions: whole({ description: "Number of held-out predictions evaluated." }),
+    loss: Type.Number({
+      description:
+        'Mean negative log likelihood; lower is better. This score decides whether a candidate is accepted.',
+    }),
+    within: Type.Number({ description: 'Fraction of allocations with at most 5 % slowdown.' }),
+    waysRatio: Type.Number({ description: 'Ways chosen, relative to the minimum sufficient ways.' }),
+    questions: whole({ description: 'Number of held-out predictions evaluated.' }),
   },
-  { description: "Model quality on held-out tasks." },
+  { description: 'Model quality on held-out tasks.' },
 );
 export type ModelScore = Value<typeof ModelScore>;
 
 const TrainingExtent = Type.Object(
   { functions: whole(), curves: whole(), points: whole() },
-  { description: "Size of the training set, including the bundled data." },
+  { description: 'Size of the training set, including the bundled data.' },
 );
 export type TrainingExtent = Value<typeof TrainingExtent>;
 
 export const LearnedFrom = Type.Object(
   {
     tasks: whole({ description: "Number of the cluster's tasks with cache profiles." }),
-    points: whole({ description: "Number of distinct points in the cache profiles." }),
+    points: whole({ description: 'Number of distinct points in the cache profiles.' }),
   },
   { description: "The cluster's measurements at training time." },
 );
@@ -36,14 +39,14 @@ export const LearnedFrom = Type.Object(
 export type LearnedFrom = Value<typeof LearnedFrom>;
 
 export const DroppedModel = Type.Object({
-  base: whole({ description: "The model version that training started from." }),
+  base: whole({ description: 'The model version that training started from.' }),
   /** Scores of `base` and of this, on the same held-out tasks. */
   before: ModelScore,
   after: ModelScore,
   extent: TrainingExtent,
   learned: LearnedFrom,
   seed: whole(),
-  backend: name(64, { description: "TensorFlow backend used for training." }),
+  backend: name(64, { description: 'TensorFlow backend used for training.' }),
   node: NodeId,
   trainedAtMs: moment(),
 });

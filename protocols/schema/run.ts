@@ -44,7 +44,8 @@ import { TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
 
 export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
-  description: "Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs.",
+  description:
+    'Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs.',
 });
 export type Mode = Value<typeof Mode>;
 
@@ -73,7 +74,9 @@ export const Isolation = Type.Object(
   {
     user: name(256),
     ownUser: Type.Optional(
-      Type.Boolean({ description: "Whether the run had an exclusive user id. Not reported by older versions." }),
+      Type.Boolean({
+        description: 'Whether the run had an exclusive user id. Not reported by older versions.',
+      }),
     ),
     limits: oneOf(['cgroup', 'prlimit', 'none']),
     sandbox: oneOf(['launcher', 'bubblewrap', 'none'], {
@@ -81,13 +84,13 @@ export const Isolation = Type.Object(
     }),
     seccomp: Type.Optional(
       Type.Boolean({
-        description: "Whether a seccomp filter restricted system calls. Not reported by older versions.",
+        description: 'Whether a seccomp filter restricted system calls. Not reported by older versions.',
       }),
     ),
     network: Type.Boolean({ description: 'Whether the program could reach the network.' }),
-    pinned: Type.Boolean({ description: "Whether the program was pinned to the CPUs of its LLC domain." }),
+    pinned: Type.Boolean({ description: 'Whether the program was pinned to the CPUs of its LLC domain.' }),
   },
-  { description: "How the program was isolated from the host and other programs." },
+  { description: 'How the program was isolated from the host and other programs.' },
 );
 export type Isolation = Value<typeof Isolation>;
 
@@ -97,11 +100,13 @@ const Counter = (description: string) =>
 export const CacheUse = Type.Object(
   {
     samples: whole(),
-    occupancyBytes: Counter("Cache occupancy in the run's LLC domain. It can exceed the allocated ways, because existing lines stay until evicted."),
-    bandwidthBytesPerSecond: Counter("Total memory bandwidth."),
-    localBandwidthBytesPerSecond: Counter("Memory bandwidth within the local NUMA node."),
+    occupancyBytes: Counter(
+      "Cache occupancy in the run's LLC domain. It can exceed the allocated ways, because existing lines stay until evicted.",
+    ),
+    bandwidthBytesPerSecond: Counter('Total memory bandwidth.'),
+    localBandwidthBytesPerSecond: Counter('Memory bandwidth within the local NUMA node.'),
   },
-  { description: "Hardware counters of the run. An unavailable counter is null." },
+  { description: 'Hardware counters of the run. An unavailable counter is null.' },
 );
 export type CacheUse = Value<typeof CacheUse>;
 export type CounterSummary = NonNullable<CacheUse['occupancyBytes']>;
@@ -120,12 +125,12 @@ export const Measurement = Type.Object(
     counts: nullable(
       Type.Object(
         {
-          cycles: whole({ description: "Cycles estimated from instruction and miss counts." }),
+          cycles: whole({ description: 'Cycles estimated from instruction and miss counts.' }),
           iRefs: whole(),
           l1Misses: whole(),
           llMisses: whole(),
         },
-        { description: "Simulated counts across all processes of the program. Null for timed measurements." },
+        { description: 'Simulated counts across all processes of the program. Null for timed measurements.' },
       ),
     ),
     processes: nullable(ProcessCensus),
@@ -133,7 +138,7 @@ export const Measurement = Type.Object(
     calls: Type.Optional(HandlerCalls),
     curve: Type.Optional(
       listOf(Type.Object({ ways: Ways, seconds: amount(), llMisses: whole() }), MAX_WAYS, {
-        description: "Measurements for each way count, if requested and available from one execution.",
+        description: 'Measurements for each way count, if requested and available from one execution.',
       }),
     ),
   },
@@ -143,7 +148,7 @@ export type Measurement = Value<typeof Measurement>;
 
 export const Llc = Type.Object(
   { ways: Ways, wayBytes: WayBytes, cpuModel: CpuModel },
-  { description: "The properties of a last-level cache that make run times comparable." },
+  { description: 'The properties of a last-level cache that make run times comparable.' },
 );
 export type Llc = Value<typeof Llc>;
 
@@ -167,12 +172,12 @@ export type Output = Value<typeof Output>;
 
 export const ProgramUsage = Type.Object(
   {
-    userNs: whole({ description: "User CPU time." }),
-    systemNs: whole({ description: "System CPU time." }),
-    minorFaults: whole({ description: "Minor page faults." }),
-    peakMemoryBytes: whole({ description: "Peak resident memory of the largest process." }),
+    userNs: whole({ description: 'User CPU time.' }),
+    systemNs: whole({ description: 'System CPU time.' }),
+    minorFaults: whole({ description: 'Minor page faults.' }),
+    peakMemoryBytes: whole({ description: 'Peak resident memory of the largest process.' }),
   },
-  { description: "Resource usage of the program and the children it waited for, from getrusage(2)." },
+  { description: 'Resource usage of the program and the children it waited for, from getrusage(2).' },
 );
 export type ProgramUsage = Value<typeof ProgramUsage>;
 
@@ -181,27 +186,28 @@ export const executed = {
   pid: nullable(whole({ maximum: 0x7fff_ffff })),
   exitStatus: whole({
     maximum: 255,
-    description: "Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.",
+    description: 'Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.',
   }),
   signal: nullable(name(32)),
-  executionTimeNs: whole({ description: "Wall time of the program." }),
+  executionTimeNs: whole({ description: 'Wall time of the program.' }),
   measurement: nullable(Measurement),
   /** When its directory, file, user and ways stood ready. Older versions do not tell; nor is it of what never started. */
   preparedAtMs: Type.Optional(moment()),
   /** Older versions do not tell. */
-  warm: Type.Optional(
-    Type.Boolean({ description: "Whether the run used a pre-started process." }),
-  ),
+  warm: Type.Optional(Type.Boolean({ description: 'Whether the run used a pre-started process.' })),
   /** When the program began; it ended `executionTimeNs` later. */
   startedAtMs: moment(),
   /** Null: nobody counted. Older versions do not tell. */
   usage: Type.Optional(nullable(ProgramUsage)),
   cpus: Cpus,
   enforcement: Enforcement,
-  enforcementReason: nullable(sentence({ description: "Why the ways were not `enforced`." })),
+  enforcementReason: nullable(sentence({ description: 'Why the ways were not `enforced`.' })),
   cacheUse: nullable(CacheUse),
   bandwidthPercent: Type.Optional(
-    whole({ maximum: 100, description: "Memory bandwidth limit of the run. Absent if it had no individual limit." }),
+    whole({
+      maximum: 100,
+      description: 'Memory bandwidth limit of the run. Absent if it had no individual limit.',
+    }),
   ),
   isolation: nullable(Isolation),
   llc: nullable(Llc),
@@ -211,7 +217,7 @@ export const executed = {
     whole({
       maximum: MAX_WAYS,
       description:
-        "Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often.",
+        'Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often.',
     }),
   ),
 };
@@ -237,20 +243,26 @@ export const RunChoice = Type.Object(
   {
     needed: whole({
       maximum: MAX_WAYS,
-      description: "Minimum ways for the allowed slowdown.",
+      description: 'Minimum ways for the allowed slowdown.',
     }),
     ways: whole({
       maximum: MAX_WAYS,
-      description: "Ways requested, including spare ways that are free and useful.",
+      description: 'Ways requested, including spare ways that are free and useful.',
     }),
-    expectedSlowdown: amount({ description: 'Expected with these ways, relative to the whole cache.' }),
+    expectedSlowdown: amount({
+      description: 'Expected slowdown with the requested ways, relative to the whole cache.',
+    }),
     atMost: amount({
       description:
         'The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true.',
     }),
-    maxSlowdown: Type.Number({ minimum: 1, maximum: 100, description: 'What the request allowed.' }),
+    maxSlowdown: Type.Number({
+      minimum: 1,
+      maximum: 100,
+      description: 'Maximum slowdown that the request allowed.',
+    }),
     model: name(64),
-    modelVersion: nullable(whole({ description: "Model version. Null for a method without weights." })),
+    modelVersion: nullable(whole({ description: 'Model version. Null for a method without weights.' })),
   },
   { description: 'Why it got so many ways. Null for benchmarks and for functions without a cache curve.' },
 );
@@ -367,7 +379,9 @@ export const MAX_ATTEMPT_ERROR = 2048;
 export const EarlierAttempt = Type.Object({
   attempt: Attempt,
   node: NodeId,
-  state: oneOf(TERMINAL_STATES, { description: "Outcome of the attempt; `lost` if its node stopped, died or could not start it." }),
+  state: oneOf(TERMINAL_STATES, {
+    description: 'Outcome of the attempt; `lost` if its node stopped, died or could not start it.',
+  }),
   error: nullable(sentence({ maxLength: MAX_ATTEMPT_ERROR })),
   startedAtMs: nullable(moment()),
   finishedAtMs: moment(),
@@ -413,7 +427,7 @@ export const Run = Type.Object({
   startedAtMs: nullable(moment()),
   finishedAtMs: nullable(moment()),
   result: nullable(RunResult),
-  error: nullable(sentence({ description: "The cause of the failure and its remedy." })),
+  error: nullable(sentence({ description: 'The cause of the failure and its remedy.' })),
 });
 export type Run = Value<typeof Run>;
 

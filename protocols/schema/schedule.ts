@@ -26,7 +26,7 @@ export const MAX_SCHEDULED_PARAMETERS_BYTES = 16 * 1024;
 
 export const Missed = oneOf(['skip', 'once', 'all'], {
   description:
-    "Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours.",
+    'Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours.',
 });
 export type Missed = Value<typeof Missed>;
 
@@ -45,7 +45,7 @@ export const Schedule = Type.Object({
     examples: ['*/5 * * * *'],
   }),
   timezone: name(64, {
-    description: "IANA time zone of the cron expression.",
+    description: 'IANA time zone of the cron expression.',
     examples: ['Europe/Berlin'],
   }),
   /** JSON text, as in the spec of a run. */
@@ -59,7 +59,7 @@ export const Schedule = Type.Object({
   missed: Missed,
   overlap: Overlap,
   createdAtMs: moment(),
-  createdBy: name(255, { description: "Creator of the schedule." }),
+  createdBy: name(255, { description: 'Creator of the schedule.' }),
   /** Whose function it is. Absent: the default one. */
   tenant: Type.Optional(TenantName),
   /** The name must be unique in its tenant only (feature `tenantNames`). Absent: in the whole cluster. */

@@ -32,19 +32,19 @@ import { PLAIN_PATH } from './text.ts';
 export const MAX_WARM = 16;
 export const Warm = whole({
   maximum: MAX_WARM,
-  description: "Pre-warmed processes on each node that recently ran the task.",
+  description: 'Pre-warmed processes on each node that recently ran the task.',
 });
 
 export const ArchivePath = Type.String({
   maxLength: 1024,
   pattern: PLAIN_PATH,
-  description: "Path of the program to start in an archive.",
+  description: 'Path of the program to start in an archive.',
   'x-expected': 'the path of a file in the archive, such as src/main.py',
 });
 
 /** Of all variables of a task, with their names: they travel in the log, and with each run. */
 export const MAX_VARIABLES_BYTES = 32 * 1024;
-export const VARIABLE_RULE = "only letters, digits and \"_\", and does not start with a digit, FSCHED_ or LD_";
+export const VARIABLE_RULE = 'only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_';
 export const Variable = Type.Object({
   name: Type.String({
     pattern: '^(?!FSCHED_|LD_)[A-Za-z_][A-Za-z0-9_]{0,127}$',
@@ -64,18 +64,18 @@ const MOST_RUNNING = 1_000_000;
 export const MaxRunning = whole({
   minimum: 1,
   maximum: MOST_RUNNING,
-  description: "Cluster-wide limit on concurrent runs of the function.",
+  description: 'Cluster-wide limit on concurrent runs of the function.',
 });
 
 const TaskVersion = whole({
   minimum: 1,
-  description: "Version of the function, as used in NAME@VERSION.",
+  description: 'Version of the function, as used in NAME@VERSION.',
 });
 
 export const Task = Type.Object(
   {
     id: TaskId,
-    name: name(255, { description: "Function name. It resolves to the newest task with that name." }),
+    name: name(255, { description: 'Function name. It resolves to the newest task with that name.' }),
     fileName: FileName,
     sha256: Sha256,
     size: whole({ description: 'Bytes.' }),
@@ -101,13 +101,13 @@ export const Task = Type.Object(
     /** It exists only to carry the build runs of a deployment: it has no version and its name does not resolve. */
     staged: Type.Optional(Type.Literal(true)),
   },
-  { description: "An uploaded program. It is immutable, except for its concurrency limit." },
+  { description: 'An uploaded program. It is immutable, except for its concurrency limit.' },
 );
 export type Task = Value<typeof Task>;
 
 /** The instruments, the best first: this is what `auto` takes. `wallclock` says nothing about cache. */
 export const PROFILERS = ['resctrl', 'cachegrind', 'wallclock'] as const;
-export const ProfilerName = oneOf(PROFILERS, { description: "Measurement method." });
+export const ProfilerName = oneOf(PROFILERS, { description: 'Measurement method.' });
 export type ProfilerName = Value<typeof ProfilerName>;
 
 export const Measure = Type.Object(
@@ -121,11 +121,11 @@ export const Measure = Type.Object(
     ),
     wantsCurve: Type.Optional(
       Type.Literal(true, {
-        description: "Also measure all smaller way counts, if one execution can do so.",
+        description: 'Also measure all smaller way counts, if one execution can do so.',
       }),
     ),
   },
-  { description: "How a benchmark run is measured; the ways may be simulated." },
+  { description: 'How a benchmark run is measured; the ways may be simulated.' },
 );
 export type Measure = Value<typeof Measure>;
 
@@ -137,7 +137,7 @@ const ProfilePoint = Type.Object({
     description: 'Raw samples. With cachegrind they are simulated cycles at 1 GHz, not elapsed time.',
   }),
   bandwidthBytesPerSecond: Type.Optional(
-    amount({ description: "Median memory bandwidth of the samples. Absent if unknown." }),
+    amount({ description: 'Median memory bandwidth of the samples. Absent if unknown.' }),
   ),
 });
 export type ProfilePoint = Value<typeof ProfilePoint>;
@@ -148,7 +148,7 @@ export const Profile = Type.Object(
     inputSize: InputSize,
     command: Command,
     profiler: ProfilerName,
-    note: nullable(sentence({ description: "Why a better profiler was not used." })),
+    note: nullable(sentence({ description: 'Why a better profiler was not used.' })),
     ways: whole({
       minimum: 1,
       maximum: MAX_WAYS,
@@ -160,13 +160,12 @@ export const Profile = Type.Object(
     points: listOf(ProfilePoint, MAX_WAYS),
     beyond: Type.Optional(
       listOf(ProfilePoint, MAX_WAYS, {
-        description:
-          "Simulated points beyond the cache's way count, used to predict larger inputs.",
+        description: "Simulated points beyond the cache's way count, used to predict larger inputs.",
       }),
     ),
     pages: Type.Optional(
       whole({
-        description: "Memory pages that the program faulted in without profiling. Absent if unknown.",
+        description: 'Memory pages that the program faulted in without profiling. Absent if unknown.',
       }),
     ),
     hierarchy: Type.Optional(Hierarchy),
@@ -174,6 +173,6 @@ export const Profile = Type.Object(
     calls: Type.Optional(HandlerCalls),
     measuredAtMs: moment(),
   },
-  { description: "Measured times of a task at one input size, by way count." },
+  { description: 'Measured times of a task at one input size, by way count.' },
 );
 export type Profile = Value<typeof Profile>;

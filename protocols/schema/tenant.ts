@@ -11,9 +11,8 @@ export const DEFAULT_TENANT = 'default';
 export const TenantName = Type.String({
   maxLength: 128,
   pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\\.[a-z0-9]([a-z0-9-]*[a-z0-9])?){0,3}$',
-  description: "Tenant name. `acme.web` is a sub-tenant of `acme`.",
-  'x-expected':
-    "a tenant name: up to four dot-separated parts of lower-case letters, digits and hyphens",
+  description: 'Tenant name. `acme.web` is a sub-tenant of `acme`.',
+  'x-expected': 'a tenant name: up to four dot-separated parts of lower-case letters, digits and hyphens',
   examples: ['acme.web'],
 });
 export type TenantName = Value<typeof TenantName>;
@@ -21,22 +20,23 @@ export type TenantName = Value<typeof TenantName>;
 const limit = (description: string) => nullable(whole({ description: `${description}. Null for no limit.` }));
 
 export const TenantLimits = Type.Object({
-  runs: limit("Maximum concurrent runs"),
-  ways: limit("Maximum cache ways allocated at a time"),
-  waySecondsPerDay: limit(
-    "Maximum way-seconds per day (UTC); further runs wait for the next day",
-  ),
-  queued: limit("Maximum queued runs"),
-  storedBytes: limit("Maximum bytes of stored files"),
+  runs: limit('Maximum concurrent runs'),
+  ways: limit('Maximum cache ways allocated at a time'),
+  waySecondsPerDay: limit('Maximum way-seconds per day (UTC); further runs wait for the next day'),
+  queued: limit('Maximum queued runs'),
+  storedBytes: limit('Maximum bytes of stored files'),
 });
 export type TenantLimits = Value<typeof TenantLimits>;
 
 export const TenantRetention = Type.Object(
   {
-    runs: Type.Optional(whole({ minimum: 1, description: "Number of finished runs to retain." })),
-    seconds: Type.Optional(whole({ minimum: 60, description: "Seconds to retain a run after it finishes." })),
+    runs: Type.Optional(whole({ minimum: 1, description: 'Number of finished runs to retain.' })),
+    seconds: Type.Optional(whole({ minimum: 60, description: 'Seconds to retain a run after it finishes.' })),
     bytes: Type.Optional(
-      whole({ minimum: 1024 ** 2, description: "Maximum bytes of retained run records, logs and return values." }),
+      whole({
+        minimum: 1024 ** 2,
+        description: 'Maximum bytes of retained run records, logs and return values.',
+      }),
     ),
   },
   { description: 'An absent setting comes from the parent tenant, or else from the options of the master.' },
@@ -48,7 +48,7 @@ export const Tenant = Type.Object({
   weight: whole({
     minimum: 1,
     maximum: 1000,
-    description: "Fair-share weight. Competing tenants share scarce ways in proportion to their weights.",
+    description: 'Fair-share weight. Competing tenants share scarce ways in proportion to their weights.',
   }),
   limits: TenantLimits,
   retention: Type.Optional(TenantRetention),
@@ -67,8 +67,8 @@ export const NO_LIMITS: TenantLimits = {
 /** What the runs of a tenant that are over had. */
 export const TenantAccount = Type.Object({
   name: TenantName,
-  runs: whole({ description: "Number of finished runs." }),
-  wayMs: whole({ description: "Cache usage, in ways times milliseconds." }),
+  runs: whole({ description: 'Number of finished runs.' }),
+  wayMs: whole({ description: 'Cache usage, in ways times milliseconds.' }),
   /** Since the epoch, in UTC. */
   day: whole(),
   /** Of those, on that day. */

@@ -10,23 +10,24 @@ const MIN_CHARACTERS = 16;
 
 /** What a text holds that makes it no token, as the end of a sentence; null: nothing. One of the API crosses in a header. */
 export function tokenFault(kind: 'api' | 'join', text: string): string | null {
-  if (text.length < MIN_CHARACTERS) return `${text.length} characters: a token has ${MIN_CHARACTERS} or more`;
+  if (text.length < MIN_CHARACTERS)
+    return `${text.length} characters: a token needs at least ${MIN_CHARACTERS}`;
   if (kind === 'api' && !/^[\x21-\x7e]+$/.test(text))
-    return 'white space or special characters: a token of the API is one word of printable ASCII characters';
+    return 'white space or special characters: an API token is one word of printable ASCII characters';
   return null;
 }
 
 export const TokenId = Type.String({
   pattern: '^[0-9a-f]{16}$',
-  description: "Token id. It is derived from the token and is not secret.",
-  'x-expected': "a token id: 16 lower-case hexadecimal digits",
+  description: 'Token id. It is derived from the token and is not secret.',
+  'x-expected': 'a token id: 16 lower-case hexadecimal digits',
   examples: ['3f1c9a52d0e84b6f'],
 });
 export type TokenId = Value<typeof TokenId>;
 
 /** What a member may become: `voter` may vote when there is room, `worker` never does. */
 export const MemberRole = oneOf(['voter', 'worker'], {
-  description: "voter: can vote and become master. worker: executes runs and never votes.",
+  description: 'voter: can vote and become master. worker: executes runs and never votes.',
 });
 export type MemberRole = Value<typeof MemberRole>;
 
@@ -34,17 +35,17 @@ export type MemberRole = Value<typeof MemberRole>;
 export const SCOPES = ['read', 'submit', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
-    "Token permissions: read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks); admin (members, tenants, tokens, the audit log). Each scope includes those before it.",
+    'Token permissions: read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks); admin (members, tenants, tokens, the audit log). Each scope includes those before it.',
 });
 export type Scope = Value<typeof Scope>;
 
 const KEY_BYTES = 32;
 /** Who made it: a name for people. */
-const Maker = name(255, { description: "The caller that performed the action." });
+const Maker = name(255, { description: 'The caller that performed the action.' });
 
 const common = {
   id: TokenId,
-  name: name(64, { description: "Display name of the token." }),
+  name: name(64, { description: 'Display name of the token.' }),
   createdAtMs: moment(),
   createdBy: Maker,
   /** Null: never. */
@@ -90,8 +91,8 @@ export const AuditEntry = Type.Object({
   who: Maker,
   /** Null: no token, but a trusted user of the node's machine, or the node itself. */
   tokenId: nullable(TokenId),
-  node: name(128, { description: "Peer id of the node that received the request." }),
-  action: name(128, { description: "The action, such as `DELETE /cluster/workers/:id`." }),
-  subject: name(MAX_SUBJECT, { description: "The target of the action." }),
+  node: name(128, { description: 'Peer id of the node that received the request.' }),
+  action: name(128, { description: 'The action, such as `DELETE /cluster/workers/:id`.' }),
+  subject: name(MAX_SUBJECT, { description: 'The target of the action.' }),
 });
 export type AuditEntry = Value<typeof AuditEntry>;

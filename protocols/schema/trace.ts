@@ -4,7 +4,7 @@ import type { Value } from './fields.ts';
 
 export const TraceParent = Type.String({
   pattern: '^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$',
-  description: "W3C trace context, in the format of the traceparent header.",
+  description: 'W3C trace context, in the format of the traceparent header.',
   'x-expected': 'a traceparent such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01',
 });
 export type TraceParent = Value<typeof TraceParent>;

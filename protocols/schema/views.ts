@@ -53,19 +53,26 @@ export type CapacityView = Value<typeof CapacityView>;
 export const MemberView = Type.Object({
   member: Member,
   role: oneOf(['master', 'voter', 'learner', 'worker'], {
-    description: "Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter.",
+    description:
+      'Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter.',
   }),
   host: sentence({ description: "Host or IP of the member's mesh address." }),
   alive: Type.Boolean(),
-  lastHeardMs: nullable(amount({ description: "Time since the member's last heartbeat. Null if there was none." })),
+  lastHeardMs: nullable(
+    amount({ description: "Time since the member's last heartbeat. Null if there was none." }),
+  ),
   capacity: nullable(CapacityView),
   /** What follows older versions do not tell. */
   drained: Type.Optional(
-    Type.Boolean({ description: "A drained node accepts no new runs and transfers leadership." }),
+    Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   ),
-  runs: Type.Optional(whole({ description: "Runs assigned to the member in the replicated state." })),
+  runs: Type.Optional(whole({ description: 'Runs assigned to the member in the replicated state.' })),
   lag: Type.Optional(
-    nullable(whole({ description: "Replication lag in log entries. Null if the member has not responded to the master." })),
+    nullable(
+      whole({
+        description: 'Replication lag in log entries. Null if the member has not responded to the master.',
+      }),
+    ),
   ),
   reserved: Type.Optional(
     Type.Object(
@@ -106,7 +113,11 @@ export const ClusterView = Type.Object({
   running: whole(),
   health: Type.Object({
     state: oneOf(['healthy', 'degraded']),
-    reasons: Type.Array(sentence({ description: "Human-readable problem and remedy. The wording can change between releases." })),
+    reasons: Type.Array(
+      sentence({
+        description: 'Human-readable problem and remedy. The wording can change between releases.',
+      }),
+    ),
   }),
 });
 export type ClusterView = Value<typeof ClusterView>;
@@ -116,9 +127,9 @@ export const DriftView = Type.Object(
     sinceMs: moment(),
     inputSize: InputSize,
     ways: Ways,
-    beforeSeconds: amount({ description: "Typical run time before the drift." }),
+    beforeSeconds: amount({ description: 'Typical run time before the drift.' }),
     afterSeconds: amount(),
-    message: sentence({ description: "The detected change and its remedy." }),
+    message: sentence({ description: 'The detected change and its remedy.' }),
   },
   { description: "Drift of the task's run times from its profiles. Null if none was detected." },
 );
@@ -128,7 +139,9 @@ const PeerView = Type.Object({
   id: NodeId,
   connected: Type.Boolean(),
   addresses: Type.Array(sentence()),
-  remoteAddress: nullable(sentence({ description: "Remote address of the open connection. Null if not connected." })),
+  remoteAddress: nullable(
+    sentence({ description: 'Remote address of the open connection. Null if not connected.' }),
+  ),
   rttMs: nullable(amount()),
   /** Clock.monotonicMs() of the last byte of protocol or gossip heard from it; null: never. */
   lastHeardAtMs: nullable(amount()),

@@ -22,17 +22,17 @@ export const Webhook = Type.Object({
   id: WebhookId,
   name: WebhookName,
   url: name(2048, {
-    description: "HTTP or HTTPS URL that receives events. Redirects are not followed.",
+    description: 'HTTP or HTTPS URL that receives events. Redirects are not followed.',
     examples: ['https://example.com/fsched'],
   }),
   functionName: nullable({
     ...FunctionName,
-    description: "The function whose runs the webhook receives. Null for all functions.",
+    description: 'The function whose runs the webhook receives. Null for all functions.',
   }),
   /** One: what its events are signed by. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
-  createdBy: name(255, { description: "Creator of the schedule." }),
+  createdBy: name(255, { description: 'Creator of the schedule.' }),
   /**
    * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches in
    * every tenant.

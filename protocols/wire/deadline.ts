@@ -84,7 +84,7 @@ export class IdleLimit {
     this.#touched = false;
     this.#cancel = this.#timers.after(this.#limitMs, () => {
       if (this.#touched) this.#arm();
-      else this.#stream.abort(new WireError('TIMEOUT', `nothing moved for ${this.#limitMs} ms`));
+      else this.#stream.abort(new WireError('TIMEOUT', `no progress for ${this.#limitMs} ms`));
     });
   }
 }

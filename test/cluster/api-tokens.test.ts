@@ -38,7 +38,7 @@ describe('a program that asks the API of its node', () => {
       assert.equal(json.state, 'succeeded', JSON.stringify(json));
       const [token, ...lines] = json.result.stdout.trim().split(/\s*\n/);
       // Without a sandbox a program of the daemon's own user can read its files; the start warns of that.
-      if (!first.logs.includes('programs run as the user of this node')) assert.equal(token, 'unread');
+      if (!first.logs.includes("programs run as the daemon's user")) assert.equal(token, 'unread');
       assert.equal(lines.length, 12, json.result.stdout);
       // 000: the network is off, so there is nobody to ask.
       for (const line of lines) assert.match(line, json.result.isolation.network ? / 401$/ : / 000$/);
@@ -197,7 +197,7 @@ describe('the curl lines of the original', () => {
       new Promise<string>((resolve) => {
         execFile('curl', ['-s', ...args], (_error, stdout) => resolve(stdout));
       });
-    const asked = first.logs.includes('on loopback this user is asked for a token');
+    const asked = first.logs.includes('also needs a token on loopback');
     const answer = await curl(`${first.rest}/scheduler/generosity`);
     assert.match(answer, asked ? /UNAUTHORIZED/ : /^\{"generosity":/);
   });

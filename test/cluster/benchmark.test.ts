@@ -118,7 +118,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     const request = { command: './arithmetic', task_id: task, input_size: 1, profiler: 'resctrl' };
     const reply = await node.post('/controller/task/benchmark', request);
     assert.equal(reply.status, 422);
-    assert.match(reply.json.message, /no node can measure by resctrl/);
+    assert.match(reply.json.message, /no node can measure with resctrl/);
   });
 
   test('a client that hangs up cancels: nothing runs any more, nothing is kept', async () => {

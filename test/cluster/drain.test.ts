@@ -62,14 +62,14 @@ test('a node that is stopped waits for its runs; a second signal gives them to o
   assert.ok(there.length > 0, 'nothing ran on the node');
 
   const exited = leaver.kill('SIGTERM');
-  await eventually('the node to wait', () => /runs are waited for/.test(leaver.logs));
+  await eventually('the node to wait', () => /waiting for runs/.test(leaver.logs));
   assert.ok(leaver.isUp);
   assert.match(await (await fetch(`${leaver.rest}/readyz`)).text(), /being stopped/);
   // Signals within a moment are one key press.
   await new Promise((resolve) => setTimeout(resolve, 500));
   process.kill(leaver.pid, 'SIGTERM');
   assert.equal(await exited, 0);
-  assert.match(leaver.logs, /runs are given back/);
+  assert.match(leaver.logs, /runs returned to the queue/);
   const stateOf = async (id: string): Promise<unknown> => (await master.get(`/runs/${id}`)).json;
   await eventually('its runs to wait for another node', async () => {
     const runs = (await Promise.all(there.map(stateOf))) as { state: string; error: string }[];

@@ -204,7 +204,7 @@ test('a daemon that is killed with runs in partitions finds what it left, remove
   await first.kill('SIGKILL');
   assert.deepEqual(await groupsKept(), before, 'nobody could clean up');
   await first.start();
-  assert.match(first.logs, /groups of an earlier life removed/);
+  assert.match(first.logs, /stale resctrl groups/);
   const left = await groupsKept();
   assert.deepEqual(
     left.filter((name) => before.includes(name)),

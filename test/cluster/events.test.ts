@@ -73,7 +73,7 @@ test('fsched events goes on by itself when its node is back', async () => {
     await hears(1);
     const rest = ['--rest', new URL(node.rest).host];
     await node.kill('SIGKILL');
-    await eventually('the loss to be told', () => said.includes("reconnecting"));
+    await eventually('the loss to be told', () => said.includes('reconnecting'));
     await other.upload('f.sh', 'b', { name: 'b', command: 'sh' });
     await node.start(rest);
     await other.upload('f.sh', 'c', { name: 'c', command: 'sh' });

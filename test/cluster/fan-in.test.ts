@@ -23,7 +23,7 @@ test('an array is spread, and a run comes after all of it, though the master die
   assert.equal(new Set((await Promise.all(parts.map(runOf))).map((run) => run.node)).size, 3);
   for (const part of parts) assert.equal((await runOf(part)).spread, true);
   const last = await fsched('submit', 'sleeper', '{"input_size": 1}', '--after', printed);
-  assert.match((await runOf(last)).waits.why, /and 2 more have to be over first/);
+  assert.match((await runOf(last)).waits.why, /and 2 more/);
 
   const headers = { 'fsched-tenant': 'other' };
   const body = new FormData();

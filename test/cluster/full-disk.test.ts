@@ -100,7 +100,10 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   await fill(hog);
   await eventually('word of the full disk', async () => (await health(node)).status === 'disk_full');
   const { message, disk: told } = await health(node);
-  assert.match(message, /^the disk of .* is full: \d+ MiB are free, and this node keeps 32 MiB for its log/);
+  assert.match(
+    message,
+    /^the disk of .* is full: \d+ MiB are free, and this node reserves 32 MiB for its log/,
+  );
   assert.equal(told.reserve_bytes, 32 * MIB);
   const refused = await uploadStatus(node, 1000);
   assert.deepEqual([refused.status, refused.json.code], [507, 'DISK_FULL']);
@@ -119,7 +122,7 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   await fill(hog);
   void node.post('/submit', large).catch(() => undefined);
   await eventually('the log to wait', async () =>
-    /the log waits.*ballast given up.*the log waits/s.test(node.logs),
+    /log writes are blocked.*ballast file removed.*log writes are blocked/s.test(node.logs),
   );
   assert.ok(node.isUp);
   assert.equal((await health(node)).status, 'disk_full');

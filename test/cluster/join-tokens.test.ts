@@ -58,11 +58,11 @@ test('of two that come at the same time, each at another member, one is let in b
   const tries = await Promise.allSettled([joining('one', cluster.first), joining('one', second)]);
   const refused = tries.filter((each) => each.status === 'rejected');
   assert.equal(refused.length, 1, JSON.stringify(tries));
-  assert.match(String(refused[0]?.reason), /has let in as many nodes as it may; make another/);
+  assert.match(String(refused[0]?.reason), /limit of uses/);
   const { members } = (await cluster.first.get('/cluster')).json;
   assert.equal(members.length, 3);
   // Nor does it matter whom one asks.
-  assert.match(await refusal(joining('one', second)), /as many nodes as it may/);
+  assert.match(await refusal(joining('one', second)), /limit of uses/);
   assert.match(await refusal(joining('late', second)), /the join token has expired; make another/);
 });
 

@@ -155,7 +155,7 @@ test('a member that is removed while it runs something loses its runs at once, e
   assert.match(health.message, /remove its data directory, and make a token for it/);
   await eventually('it leaves the others in peace', async () => {
     const { peers } = (await leaver.inspect()) as unknown as { peers: readonly unknown[] };
-    return peers.length === 0 && /nobody is dialled any more/.test(leaver.logs);
+    return peers.length === 0 && /left the cluster/.test(leaver.logs);
   });
   await leaver.kill('SIGTERM');
   await assert.rejects(() => leaver.start(), /removed from its cluster/);

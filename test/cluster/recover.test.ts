@@ -80,7 +80,7 @@ test('a voter whose log is damaged gets it from the others, and they lose nothin
   await damaged.kill('SIGKILL');
   await flipByte(damaged, 0.7);
   await damaged.start();
-  assert.match(damaged.logs, /the log was damaged: the others bring what is missing/);
+  assert.match(damaged.logs, /the log was damaged/);
   await cluster.untilTablesAreEqual();
   const isTrusted = async (): Promise<boolean> =>
     !JSON.stringify((await damaged.get('/healthz')).json).includes('its log was damaged');

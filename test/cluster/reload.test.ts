@@ -30,7 +30,7 @@ test('SIGHUP has a node read its configuration again; a bad one changes nothing'
     assert.equal(await limit(), '100\n');
 
     write({ logLevel: 'loud', openFileLimit: 90 });
-    await reload("unchanged: \\\"logLevel\\\" in ");
+    await reload('unchanged: \\"logLevel\\" in ');
     assert.equal(await limit(), '100\n');
     assert.doesNotMatch(node.logs, /"level":20/);
 

@@ -23,14 +23,12 @@ test('members that the log no longer reaches get on by the state of the master',
   assert.equal((await master.post('/controller/task/run', command)).status, 200);
   await away.start();
   await cluster.untilTablesAreEqual();
-  assert.match(away.logs, /state brought from another member/);
+  assert.match(away.logs, /snapshot installed/);
   const joined = await cluster.join();
   await cluster.untilTablesAreEqual();
   // The others forget, too: nobody has the beginning any more.
   for (const node of cluster.nodes) {
-    await eventually(`a short log of ${node.name}`, () =>
-      /log compacted|state brought from another member/.test(node.logs),
-    );
+    await eventually(`a short log of ${node.name}`, () => /log compacted|snapshot installed/.test(node.logs));
     await node.kill('SIGKILL');
   }
   await Promise.all(cluster.nodes.map((node) => node.start()));

@@ -74,9 +74,9 @@ test('a node tells which of the usual interpreters it lacks, and no run or bench
   const { json } = await master.post('/submit?wait=30', { function_name: 'greet', prefers: ['near'] });
   assert.deepEqual(
     [json.state, json.attempts, json.node_reason],
-    ['succeeded', 1, 'node-2 had room for it; node-1 could not start its program'],
+    ['succeeded', 1, 'node-2 had capacity for it; node-1 could not start its program'],
   );
-  assert.match(json.receipt.basis, /no other run was in its cache|ways for itself/);
+  assert.match(json.receipt.basis, /no other run was in its cache|ways to itself/);
   const asked = { task_id: json.task_id, command: program, input_size: 1, profiler: 'wallclock' };
   const measured = await master.post('/controller/task/benchmark', asked);
   assert.equal(measured.status, 200, JSON.stringify(measured.json));
@@ -98,10 +98,7 @@ test('a node for which there is no launcher runs programs as others do, and heal
     assert.notEqual(json.result.isolation.sandbox, 'launcher');
     const { status, troubles } = (await node.get('/healthz')).json;
     assert.equal(status, 'ok');
-    assert.match(
-      troubles.join(),
-      /more slowly: .*: no such machine$/,
-    );
+    assert.match(troubles.join(), /more slowly: .*: no such machine$/);
   } finally {
     await rm(place, { recursive: true });
   }
@@ -130,5 +127,5 @@ test('a run with which two nodes died has failed, and says which they were', asy
     const run = await look();
     return run.state === 'failed' && run;
   });
-  assert.ok(error.startsWith(`${names.join(' and ')} died soon after it had started there`), error);
+  assert.ok(error.startsWith(`${names.join(' and ')} died soon after`), error);
 });

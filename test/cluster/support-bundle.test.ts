@@ -78,5 +78,5 @@ test('a support bundle tells of a node with a master, without one, and when it i
   assert.deepEqual([id, others.length, salvage], [node.peer, 2, null]);
   assert.match(down['data-directory.txt'] ?? '', / peer-key$/m);
   const { missing, runs } = JSON.parse(down['about.json'] ?? '');
-  assert.deepEqual([runs, missing['health.json']], [false, "the node is not running"]);
+  assert.deepEqual([runs, missing['health.json']], [false, 'the node is not running']);
 });

@@ -63,7 +63,7 @@ export function lend(state: WayState, request: WayRequest): Outcome<Loan, Refusa
   const domain = state.domains.find(({ id }) => id === request.domain);
   if (domain === undefined) return refuse('UNKNOWN_DOMAIN', `there is no LLC domain ${request.domain}`);
   if (!Number.isInteger(request.ways) || request.ways < 1) {
-    return refuse('BAD_WAYS', `${request.ways} is no number of ways`);
+    return refuse('BAD_WAYS', `${request.ways} is not a valid number of ways`);
   }
   if (state.domains.some((each) => holds(each, request.id))) {
     return refuse('DUPLICATE', `${request.id} holds ways already`);
@@ -145,7 +145,10 @@ function lendPartition(state: WayState, domain: DomainState, newcomer: WayReques
     return refuse('NO_WAYS', `LLC domain ${domain.id} has ${Math.max(0, left)} ways left, not ${ways}`);
   const found = place(domain, state.limits, { newcomer });
   if (found !== null) return succeed(loan(state, id, found));
-  return refuse('NO_WAYS', `the ${left} ways left of LLC domain ${domain.id} hold no run of ${ways}`);
+  return refuse(
+    'NO_WAYS',
+    `the ${left} free ways of LLC domain ${domain.id} include no ${ways} contiguous ones`,
+  );
 }
 
 function joinPool(state: WayState, domain: DomainState, request: WayRequest): Outcome<Loan, Refusal> {
@@ -169,7 +172,7 @@ function joinPool(state: WayState, domain: DomainState, request: WayRequest): Ou
   }
   // Others are only moved when there would be no pool at all.
   const found = settle(after, state.limits) ?? place(after, state.limits, { newcomer: null });
-  if (found === null) return refuse('NO_WAYS', `LLC domain ${domain.id} has no run of ways for a pool`);
+  if (found === null) return refuse('NO_WAYS', `LLC domain ${domain.id} has no contiguous ways for a pool`);
   return succeed(loan({ ...state, nextTicket: state.nextTicket + 1 }, id, found));
 }
 

@@ -75,7 +75,7 @@ export class Accounts {
     if (byId(this.#domains(mount), domain) === undefined)
       return { code: 'UNKNOWN_DOMAIN', message: `this node has no LLC domain ${domain}` };
     if (Number.isInteger(ways) && ways > 0) return null;
-    return { code: 'BAD_WAYS', message: `${ways} is no number of ways.` };
+    return { code: 'BAD_WAYS', message: `${ways} is not a valid number of ways.` };
   }
 
   /** Why there is no room for it beside what is lent. @param beside who shares with it, if it is one that shares */
@@ -86,7 +86,7 @@ export class Accounts {
     const grown = this.#waysOf([...beside, least], domain) - this.#waysOf(beside, domain);
     const sharing = beside.filter((each) => each.domain === domain && !each.sensitive).length;
     if (grown <= free && (sensitive || sharing < poolCapacity(this.#options.limits))) return null;
-    const message = `LLC domain ${domain} can lend ${free} ways at most, not ${ways}.`;
+    const message = `LLC domain ${domain} can allocate ${free} ways at most, not ${ways}.`;
     return { code: 'FULL', message };
   }
 

@@ -208,7 +208,7 @@ export class OurGroups {
       return true;
     } catch (error) {
       if (!(error instanceof ResctrlError) || isAbsent(error)) throw error;
-      logger.warn({ err: error, group }, 'a group has no limit of memory bandwidth');
+      logger.warn({ err: error, group }, 'a resctrl group has no memory bandwidth limit');
       return false;
     }
   }
@@ -259,10 +259,10 @@ export async function holdable(
   const { bandwidthPercent: wanted } = limits;
   if (wanted === null && percentFor === null) return limits;
   const held = await holdableBandwidth(wanted ?? UNLIMITED_PERCENT, fs, topology);
-  if (percentFor !== null && !held.ok) logger.warn({}, `runs have no limit of bandwidth: ${held.error}`);
+  if (percentFor !== null && !held.ok) logger.warn({}, `runs have no bandwidth limit: ${held.error}`);
   if (wanted === null) return limits;
   if (held.ok) return { ...limits, bandwidthPercent: held.value };
-  logger.warn({ wanted }, `the shared pool has no limit of bandwidth: ${held.error}`);
+  logger.warn({ wanted }, `the shared pool has no bandwidth limit: ${held.error}`);
   return { ...limits, bandwidthPercent: null };
 }
 

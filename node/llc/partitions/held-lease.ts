@@ -52,7 +52,7 @@ export class HeldLease implements Lease {
   #hasShared = false;
   #group: string | null = null;
   #hold: Hold = 'counted';
-  #standing: Standing = { enforcement: 'unenforced', reason: 'it has not been lent yet' };
+  #standing: Standing = { enforcement: 'unenforced', reason: 'its ways are not allocated yet' };
   #recorded: Standing | null = null;
 
   /** @param emulated see `PartitionManagerOptions` */

@@ -189,7 +189,7 @@ export class PartitionManager implements Partitions {
   #once(work: () => Promise<void>): Promise<void> {
     const { logger } = this.#dependencies;
     this.#round ??= work()
-      .catch((error: unknown) => logger.error({ err: error }, 'partitions were not looked after'))
+      .catch((error: unknown) => logger.error({ err: error }, 'partition maintenance failed'))
       .finally(() => {
         this.#round = null;
       });

@@ -85,7 +85,7 @@ export class Mount {
       await removeGroup(fs, group);
     }
     if (before.ours.size > 0)
-      logger.info({ groups: [...before.ours], tasks }, 'groups of an earlier life removed');
+      logger.info({ groups: [...before.ours], tasks }, 'stale resctrl groups removed');
     const lives = { ours: before.ours.size > 0, kin: names.hasKin(before.foreign) };
     const root = await RootGroup.open(parts, before.root, lives);
     const limits = await holdable(parts.limits, parts);
@@ -375,7 +375,7 @@ export class Mount {
     this.#parts.logger.warn({ err: cause, broken }, 'cache masks could not be rewritten');
     for (const lease of this.leases) {
       if (broken.includes(lease.hold === 'partition' ? (lease.host ?? lease).id : null))
-        lease.become(unenforced(`its mask could not be put back: ${messageOf(cause)}`));
+        lease.become(unenforced(`its mask could not be restored: ${messageOf(cause)}`));
     }
     return messageOf(cause);
   }

@@ -44,7 +44,10 @@ export interface PartitionRefusal {
   readonly message: string;
 }
 
-export const STOPPING: PartitionRefusal = { code: 'STOPPING', message: 'this node lends no cache now' };
+export const STOPPING: PartitionRefusal = {
+  code: 'STOPPING',
+  message: 'this node is not allocating cache now',
+};
 
 export interface Standing {
   readonly enforcement: Enforcement;

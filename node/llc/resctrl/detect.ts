@@ -104,7 +104,7 @@ async function judgeMount(
   if (!cdp && !resources.includes('L3')) {
     if (cpu.flags.has('cat_l3') && isOffAtBoot(cpu, parameters)) return disabledAtBoot(cpu);
     const message =
-      `resctrl is mounted on ${point}, but this CPU, or the hypervisor, lets it allocate no level-3 cache:` +
+      `resctrl is mounted on ${point}, but this CPU, or the hypervisor, does not support allocating level-3 cache:` +
       ' cache is accounted for, not enforced';
     return { kind: 'no-l3-allocation', message };
   }
@@ -155,7 +155,7 @@ function isOffAtBoot(cpu: Cpu, parameters: ReadonlySet<string>): boolean {
 function disabledAtBoot(cpu: Cpu): Detection {
   const why =
     cpu.model === 'skylake-x'
-      ? 'the kernel leaves it off on Skylake-X and its kin'
+      ? 'the kernel leaves it off on Skylake-X and related CPUs'
       : 'the boot option says so';
   const message =
     `this CPU can allocate cache, but ${why}: boot with rdt=l3cat,` +

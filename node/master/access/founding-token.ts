@@ -42,5 +42,5 @@ export async function putFoundingToken(
     used: 0,
   };
   const outcome = await propose({ type: 'join-token-put', token, replaces: null });
-  if (outcome.ok && outcome.value.ok) logger.info({ token: token.id, ttlMs }, 'founding token lets nodes in');
+  if (outcome.ok && outcome.value.ok) logger.info({ token: token.id, ttlMs }, 'founding join token created');
 }

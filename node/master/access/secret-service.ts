@@ -21,7 +21,7 @@ const PERIOD_MS = 5_000;
 
 export const STALE_KEY = {
   code: 'UNAVAILABLE',
-  message: 'the key for secrets was changed just now; ask again',
+  message: 'the key for secrets has just been rotated; try again',
   retryAfterSeconds: 1,
 } as const;
 
@@ -92,7 +92,7 @@ export class SecretService {
       }
       const secret = open(key, owner, each);
       if (secret === null)
-        return fail({ code: 'DAMAGED', message: `the secret ${each.name} is damaged: hand it in again` });
+        return fail({ code: 'DAMAGED', message: `the secret ${each.name} is damaged: submit it again` });
       secrets.push(secret);
     }
     return succeed(secrets);
@@ -167,7 +167,7 @@ export class SecretService {
     const stored = await storeOnMajority({ ...configuration(), self }, (voter) => this.#push(voter, key));
     if (!stored.ok) return stored;
     const outcome = await propose({ type: 'cluster-key-put', id, removals });
-    if (!outcome.ok) return fail('could not be agreed on');
+    if (!outcome.ok) return fail('could not be committed');
     if (!outcome.value.ok) return fail('was made before a member was removed');
     this.#next = null;
     logger.info({ key: id }, 'secrets are sealed under a new key');
@@ -177,7 +177,7 @@ export class SecretService {
   /** Null once it is on the voter's disk, or why not. */
   async #push(voter: NodeId, key: Uint8Array): Promise<string | null> {
     const { tables, call, term } = this.#deps;
-    if (tables.member(voter)?.mayVote !== true) return `${voter} is no member that may have it`;
+    if (tables.member(voter)?.mayVote !== true) return `${voter} is not allowed to hold the key`;
     const answer = await call(voter, { type: 'cluster-key-keep', term: term(), key });
     if (!answer.ok) return answer.error.message;
     if (answer.value.type === 'ok') return null;

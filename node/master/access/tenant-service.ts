@@ -60,11 +60,14 @@ export class TenantService {
     if (whole !== undefined)
       return fail({
         code: 'CONFLICT',
-        message: `${name} is a part of ${whole}, which is no tenant: make that first`,
+        message: `the parent tenant ${whole} of ${name} does not exist: create it first`,
       });
     const known = tenants.get(name);
     if (known === undefined && tenants.all().length >= MOST_TENANTS)
-      return fail({ code: 'CONFLICT', message: `there are ${MOST_TENANTS} tenants, which is the most` });
+      return fail({
+        code: 'CONFLICT',
+        message: `the cluster has reached the limit of ${MOST_TENANTS} tenants; delete one first`,
+      });
     const supported = wanted.retention && requireFeature('runHistory', this.#deps);
     if (supported?.ok === false) return supported;
     // An older client sends no retention, and resetting it could delete results.
@@ -78,7 +81,7 @@ export class TenantService {
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeRemains(name);
     return outcome.value.code === 'IN_USE'
-      ? fail({ code: 'CONFLICT', message: `${name} has parts, tasks or runs: delete these first` })
+      ? fail({ code: 'CONFLICT', message: `${name} has sub-tenants, tasks or runs: delete these first` })
       : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
   }
 

@@ -65,7 +65,7 @@ export class TokenService {
   async create(request: TokenRequest, by: string): Promise<Answer<MadeToken>> {
     const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
     if (live.length >= MAX_LIVE_TOKENS) {
-      const message = `there are ${MAX_LIVE_TOKENS} such tokens, which is the most; revoke those that nobody needs (fsched token list)`;
+      const message = `the limit of ${MAX_LIVE_TOKENS} such tokens is reached; revoke unused ones (fsched token list)`;
       return fail({ code: 'CONFLICT', message });
     }
     if (
@@ -140,8 +140,7 @@ export class TokenService {
         : { type: 'join-token-put', token: made.token, replaces };
     const outcome = await propose(command);
     if (!outcome.ok) return unavailable(outcome.error);
-    if (!outcome.value.ok)
-      return fail({ code: 'CONFLICT', message: 'such a token is there already; ask again' });
+    if (!outcome.value.ok) return fail({ code: 'CONFLICT', message: 'that token already exists; try again' });
     return succeed({ ...this.#know(made), text, ...(aws && { accessKey: aws.key }) });
   }
 

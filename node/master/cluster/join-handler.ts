@@ -41,7 +41,7 @@ type Admitted = Outcome<
 
 const BAD_ADDRESS = {
   code: 'BAD_ADDRESS',
-  message: 'an address of the mesh is a multiaddr of TCP such as /ip4/192.0.2.1/tcp/8300',
+  message: 'a mesh address must be a TCP multiaddr such as /ip4/192.0.2.1/tcp/8300',
 };
 const NOT_YOURSELF = {
   code: 'NOT_YOURSELF',
@@ -49,11 +49,11 @@ const NOT_YOURSELF = {
 };
 const FULL = {
   code: 'CONFLICT',
-  message: `the cluster has ${MAX_MEMBERS} members, which is the most; remove one with fsched workers remove`,
+  message: `the cluster has reached the limit of ${MAX_MEMBERS} members; remove one with fsched workers remove`,
 };
 const TOO_OFTEN = {
   code: 'TOO_OFTEN',
-  message: 'a member changes its name and addresses once in half a minute; announce them again later',
+  message: 'a member may change its name and addresses only once in 30 s; announce them again later',
 };
 /** Each change is kept in the log of every node for ever. */
 const CHANGES = { burst: 4, perSecond: 1 / 30 };
@@ -116,7 +116,7 @@ export class JoinHandler {
     const token = bearer.type === 'token' ? this.#deps.tables.tokens.join(bearer.id) : undefined;
     const parties = { dialler: member.id, answerer: from, ...purposeOf({ type: 'join', member }) };
     if (token && isProof(token.key, parties, proof)) return this.#admit(token.id, member, featureLevel);
-    const message = `node ${member.id} has not proved to ${from} that it holds a join token, and asks for this`;
+    const message = `node ${member.id} has not proved to ${from} that it holds a join token for this request`;
     return fail({ code: 'NOT_PROVED', message });
   }
 

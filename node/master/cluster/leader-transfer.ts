@@ -57,12 +57,12 @@ export class LeaderTransfer {
     const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
     if (to === null) return refuse('no other voter answers: start one, or add members');
     const member = tables.member(to);
-    if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is no member; see /cluster/workers` });
+    if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is not a member; see /cluster/workers` });
     if (to === status.id) return refuse(`${member.name} is master already`);
     if (!status.configuration.voters.includes(to))
       return refuse(`${member.name} has no vote, so it can't lead`);
     if (status.progress.get(to)?.active !== true) return refuse(`${member.name} doesn't answer: start it`);
-    if (this.#isBusy) return refuse('the master is handing over already; ask again in a moment');
+    if (this.#isBusy) return refuse('a leadership transfer is already in progress; try again in a moment');
     void this.#transfer(to);
     return succeed(member);
   }

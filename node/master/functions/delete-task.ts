@@ -54,7 +54,7 @@ export async function deleteTask(
   }
   const count = activeRuns().length;
   const advice = force
-    ? 'more were started as fast as they were cancelled: stop who does that, and try again'
-    : 'wait until they are over, or cancel them with it (force=true, --force)';
-  return fail({ code: 'CONFLICT', message: `${count} runs of task ${id} wait or run; ${advice}` });
+    ? 'new runs arrived as fast as they were cancelled: stop the client that submits them, and try again'
+    : 'wait until they have finished, or cancel them too (force=true, --force)';
+  return fail({ code: 'CONFLICT', message: `${count} runs of task ${id} are queued or running; ${advice}` });
 }

@@ -134,7 +134,7 @@ export class TaskService {
     if (parseVersion(name) !== null) {
       return fail({
         code: 'BAD_REQUEST',
-        message: `${name} would be a version of a function: give another name, in the field "name"`,
+        message: `${name} looks like NAME@VERSION: give another name in the field "name"`,
       });
     }
     const allowed = requireOptions({ needs }, this.#deps);
@@ -215,7 +215,7 @@ export class TaskService {
     const refuse = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
     if (!isArchive(fileName))
       return refuse(
-        `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is none: leave it out`,
+        `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is not one: leave it out`,
       );
     const order = { path, fileName, entry, directory: null, owner: null, check: () => undefined };
     const found = await this.#looks.take(() => unpack(order));
@@ -255,12 +255,12 @@ const isSameProgram = (one: Task, other: TaskDraft): boolean =>
 /** Why no process can stand ready for a task; null: one can. */
 function obstacleToWarm(command: string | null, hasSecrets: boolean): string | null {
   if (hasSecrets)
-    return 'a process that stands ready has no secrets yet: leave out "warm" or the secrets of the task';
+    return 'a pre-warmed process cannot receive secrets: leave out "warm" or the task\'s secrets';
   const words = command === null ? null : splitCommand(command);
   const isKnown = words?.ok === true && warmWords(words.value, '') !== null;
   return isKnown
     ? null
-    : `only python3 and node can be made ready, not ${command ?? 'a task without a command'}: leave out "warm", or give such a command`;
+    : `only python3 and node can be pre-warmed, not ${command ?? 'a task without a command'}: leave out "warm", or give such a command`;
 }
 
 /** Passes the content on and keeps its start, to look for a `#!` line and for handlers. */

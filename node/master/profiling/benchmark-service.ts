@@ -71,15 +71,15 @@ interface Course extends InstrumentChoice {
   readonly warmCalls: boolean;
 }
 
-const HUNG_UP = { code: 'UNAVAILABLE', message: 'the client went away' } as const;
+const HUNG_UP = { code: 'UNAVAILABLE', message: 'the client disconnected' } as const;
 
 const GONE = {
   code: 'UNAVAILABLE',
-  message: 'the node that was measured on takes no more runs: ask again, and another one measures',
+  message: "the benchmark's node no longer accepts runs: try again to use another node",
   retryAfterSeconds: 1,
 } as const;
 
-const TWO_RUNS = 'two runs, which tell what a miss costs that was simulated';
+const TWO_RUNS = 'two runs that calibrate the cost of a simulated miss';
 
 interface Curve {
   readonly points: readonly ProfilePoint[];
@@ -367,7 +367,7 @@ function shorten(course: Course): Course {
   const { request, profiler, alone } = course;
   if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || alone <= SIMULATED_UNASKED_S)
     return course;
-  const note = `the program takes ${alone.toFixed(1)} s by itself, up to ${TRAITS[profiler].timeFactor} times that for each point by ${profiler}; take a smaller input size, or ask for ${profiler} by name`;
+  const note = `the program takes ${alone.toFixed(1)} s by itself, and up to ${TRAITS[profiler].timeFactor} times as long per point with ${profiler}; use a smaller input size, or request ${profiler} explicitly`;
   return { ...course, profiler: 'wallclock', note };
 }
 

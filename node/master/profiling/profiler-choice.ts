@@ -41,7 +41,7 @@ export function chooseInstrument(
     const others = PROFILERS.filter((name) => having(name).length > 0);
     return fail({
       code: 'UNPROCESSABLE',
-      message: `no node can measure by ${wanted} now; it can be had: ${others.join(', ') || 'nothing'}`,
+      message: `no node can measure with ${wanted} now; available profilers: ${others.join(', ') || 'nothing'}`,
     });
   }
   const compiler = warmCalls ? null : compilesAtRunTime(command);
@@ -50,7 +50,7 @@ export function chooseInstrument(
     if (!domain || (compiler !== null && TRAITS[profiler].simulates)) continue;
     const skipped = compiler !== null && having('cachegrind').length > 0 && profiler === 'wallclock';
     const note = skipped
-      ? `${compiler} compiles while it runs, which cachegrind would measure with it; ask for cachegrind by name if you want that`
+      ? `${compiler} compiles while it runs, which cachegrind would measure too; request cachegrind explicitly if you want that`
       : null;
     return succeed({ profiler, note, domain });
   }
@@ -81,7 +81,7 @@ function quietest(all: readonly DomainOffer[]): DomainOffer | null {
 function noNode(): Answer<never> {
   return fail({
     code: 'UNAVAILABLE',
-    message: 'no node has told its cache yet; try again in a moment',
+    message: 'no node has reported its cache yet; try again in a moment',
     retryAfterSeconds: 1,
   });
 }

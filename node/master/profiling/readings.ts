@@ -32,7 +32,7 @@ export function judge(
   const reading = result && readingOf(result, measure, alone);
   if (state === 'succeeded' && reading !== null) {
     if (measure?.profiler !== 'resctrl' || result?.enforcement === 'enforced') return succeed(reading);
-    const message = `resctrl did not hold the partition of run ${spec.id} (${result?.enforcementReason})`;
+    const message = `resctrl did not enforce the partition of run ${spec.id} (${result?.enforcementReason})`;
     return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
   }
   const ways = `with ${measure?.ways ?? spec.ways} ways`;
@@ -51,7 +51,7 @@ export function judge(
       message: `${ILLEGAL_INSTRUCTION}; see /runs/${spec.id}`,
     });
   // It has just worked by itself: a program that valgrind can't run, or not in any bearable time.
-  const message = `the program works by itself, but not by ${measure.profiler}: ${told}`;
+  const message = `the program works by itself, but not under ${measure.profiler}: ${told}`;
   return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
 }
 

@@ -48,17 +48,17 @@ export class Admission {
     for (const name of lineage) {
       const most = tables.tenants.get(name)?.limits.queued ?? null;
       if (most !== null && queuedWithin(name) >= most)
-        return `${name} may have ${most} runs that wait, and has them: try again later`;
+        return `${name} has reached its limit of ${most} queued runs: try again later`;
     }
     const free = this.#limit - queued();
     if (!tables.tenants.isEmpty) {
       const [root = tenant] = lineage;
       const own = queuedWithin(root);
       if (own >= QUEUE_SHARE * (free + own))
-        return `${own} runs of ${root} wait, and what is left of the queue is for other tenants: try again later`;
+        return `${own} runs of ${root} are queued, and the rest of the queue is reserved for other tenants: try again later`;
     }
     return free > 0
       ? null
-      : `the queue is full (${this.#limit} runs wait for cache ways); try again later or add a node`;
+      : `the queue is full (${this.#limit} runs are queued); try again later or add a node`;
   }
 }

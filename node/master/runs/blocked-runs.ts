@@ -85,8 +85,7 @@ export class BlockedRuns {
       this.#moments.remove(due);
       const run = this.#deps.tables.run(due.runId);
       if (run?.state !== 'queued') continue;
-      if (deadlineOf(run) <= nowMs)
-        this.#end(run, 'timed_out', 'it did not start in the time that it was given');
+      if (deadlineOf(run) <= nowMs) this.#end(run, 'timed_out', 'it did not start before its deadline');
       else this.#lookAgain(due.runId);
     }
   }
@@ -99,7 +98,7 @@ export class BlockedRuns {
     if (waitMs > 0) return `it is tried again in ${Math.ceil(waitMs / 1000)} s`;
     const [first = spec.after?.runId, ...others] = this.#before.get(spec.id) ?? [];
     const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
-    return this.#deps.holds(run) ?? `run ${which} to be over first`;
+    return this.#deps.holds(run) ?? `run ${which} to finish first`;
   }
 
   /** How many are of a tenant and its parts. */
@@ -148,7 +147,7 @@ export class BlockedRuns {
     const others = runsBefore(after).flatMap((each) => this.#deps.tables.run(each) ?? []);
     const failed = others.find((other) => isTerminal(other) && other.state !== 'succeeded');
     if (after.succeeded && failed !== undefined) {
-      this.#end(run, 'cancelled', `run ${failed.spec.id}, after which it was to start, did not succeed`);
+      this.#end(run, 'cancelled', `its parent run ${failed.spec.id} did not succeed`);
       return true;
     }
     const before = others.filter((other) => !isTerminal(other)).map(({ spec }) => spec.id);

@@ -162,7 +162,7 @@ export class Reconciler {
 
   #verdict({ deaths = [] }: Run, node: NodeId): string {
     const nodes = [...new Set([...deaths, node])].map((id) => this.#deps.tables.member(id)?.name ?? id);
-    return `${nodes.join(' and ')} died soon after it had started there, so it is not tried again: find out what it does to them, or submit it anew to have it tried anyway`;
+    return `${nodes.join(' and ')} died soon after the run started there, so it is not retried: find out how it crashes them, or submit it again to retry anyway`;
   }
 }
 

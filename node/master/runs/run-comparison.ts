@@ -15,7 +15,7 @@ export function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
   if (what === null) return succeed(run);
   return fail({
     code: 'CONFLICT',
-    message: `the Idempotency-Key already made run ${spec.id}, which asked for something else (${what} differs); use a new key`,
+    message: `the Idempotency-Key already created run ${spec.id} from a different request (${what} differs); use a new key`,
   });
 }
 

@@ -166,7 +166,7 @@ export class RunService {
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
     });
     if (missing !== undefined)
-      return fail({ code: 'NOT_FOUND', message: `there is no run ${missing} to be carried out after` });
+      return fail({ code: 'NOT_FOUND', message: `there is no run ${missing}, which "after" refers to` });
     if (request.requiresHandler && !task.deployment?.handler) {
       const message = `${task.name} is a plain program and has no return value: run it with POST /submit`;
       return fail({ code: 'UNPROCESSABLE', message });
@@ -308,6 +308,6 @@ export function unknownTask(id: string): {
 } {
   return fail({
     code: 'NOT_FOUND',
-    message: `there is no task ${id}; upload it to /controller/task/new first`,
+    message: `there is no task ${id}; upload it with POST /controller/task/new first`,
   });
 }

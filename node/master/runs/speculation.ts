@@ -128,6 +128,6 @@ export class Speculation {
     const { node } = run.assignment;
     const candidate = { ...createRun(second, null), unfit: [...(run.unfit ?? []), node] };
     if (await scheduler.startElsewhere(candidate, node))
-      logger.info({ run: spec.id, rival: id, expectedMs }, 'run raced');
+      logger.info({ run: spec.id, rival: id, expectedMs }, 'speculative attempt started');
   }
 }

@@ -54,14 +54,14 @@ const TOLD = /\s-\w*c(\s|$)/;
 /** Why a script can't be read by what starts it, though it looks well in an editor; null: nothing is wrong with it. */
 export function flawOf(fileName: string, head: Uint8Array, command: string | null): string | null {
   const text = Buffer.from(head).toString('latin1');
-  const save = `save ${fileName} as UTF-8 without a byte order mark, with line ends of Unix (LF)`;
+  const save = `save ${fileName} as UTF-8 without a byte order mark, with Unix line endings (LF)`;
   const isScript = interpreterOf(fileName) !== null || /^..\0?#\0?!/s.test(text);
   if (/^(\xff\xfe|\xfe\xff)/.test(text) && isScript)
     return `the file is text in UTF-16, which no interpreter reads: ${save}`;
   const program = command?.split(' ', 1)[0]?.split('/').at(-1) ?? '';
   const isRead = SHELLS.has(program) && !TOLD.test(command ?? '') && !text.includes('\0');
   if (text.startsWith('\xef\xbb\xbf#!') && (command === null || isRead))
-    return `a byte order mark comes before its #! line, so that it is none: ${save}`;
+    return `a byte order mark comes before its #! line, which makes that line invalid: ${save}`;
   if (isRead && text.startsWith('\xef\xbb\xbf'))
     return `${program} would read the byte order mark as part of the first command: ${save}`;
   if (isRead && /^[^\n]*\r\n/.test(text))

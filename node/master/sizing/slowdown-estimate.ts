@@ -61,13 +61,13 @@ function waysHad({ enforcement, usualWays, neighbours }: RunResult, lent: number
     return about(lent, `it shared ways with others, and counted for ${lent} of ${all}`);
   if (enforcement === 'enforced') {
     const ways = usualWays || lent;
-    const own = exactly(ways, `it had ${ways} of ${all} ways for itself`);
+    const own = exactly(ways, `it had ${ways} of ${all} ways to itself`);
     return usualWays === 0 ? { ...own, most: all, basis: `${own.basis}, and now and then more` } : own;
   }
   if (neighbours === undefined) return null;
-  if (neighbours === 0) return exactly(all, 'nothing held it to its ways, and no other run was in its cache');
+  if (neighbours === 0) return exactly(all, 'its ways were not enforced, and no other run was in its cache');
   return about(
     Math.max(1, Math.round(all / (1 + neighbours))),
-    `nothing held it to its ways, and it shared the cache with ${plural(neighbours, 'other run')} on average`,
+    `its ways were not enforced, and it shared the cache with ${plural(neighbours, 'other run')} on average`,
   );
 }

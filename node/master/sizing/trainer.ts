@@ -50,9 +50,9 @@ export interface TrainerDependencies {
 /** One to learn from, and one to judge by. */
 const FEWEST_TASKS = 2;
 const TOO_FEW =
-  'there is one task to learn from, and none to judge by what was learned; benchmark another function first';
+  'there is only one task to train on, and none to validate with; benchmark another function first';
 const NOTHING_TO_LEARN =
-  'there is nothing to learn from: no task was measured by cachegrind or resctrl, or ran in held ways, at two numbers of ways; benchmark some first';
+  'there is nothing to learn from: no task was measured by cachegrind or resctrl, or ran in enforced ways, at two numbers of ways; benchmark some first';
 
 type Learned = LearnedFrom & { readonly taskIds: readonly string[] };
 
@@ -109,7 +109,7 @@ export class Trainer {
     if (why !== null) return fail({ code: 'CONFLICT', message: why });
     const learned = await this.#learnable();
     if (this.#running) {
-      const message = 'the model is being trained already; GET /predictor/model tells when it is over';
+      const message = 'the model is already being trained; GET /predictor/model shows when it has finished';
       return fail({ code: 'CONFLICT', message });
     }
     if (learned.tasks === 0) return fail({ code: 'CONFLICT', message: NOTHING_TO_LEARN });
@@ -166,10 +166,10 @@ export class Trainer {
         ? await this.#settle(outcome.value, { base, seed, learned, trainedAtMs })
         : fail(`the training failed: ${outcome.error}`);
       this.#last = ended.ok ? ended.value : ended.error;
-      if (!ended.ok) logger.warn({ base, seed, reason: ended.error }, 'training came to nothing');
+      if (!ended.ok) logger.warn({ base, seed, reason: ended.error }, 'training produced no model');
     } catch (error) {
-      this.#last = 'the training broke down; the log of the master has the cause';
-      logger.error({ err: error }, 'training broke down');
+      this.#last = "the training failed unexpectedly; the master's log has the cause";
+      logger.error({ err: error }, 'training failed unexpectedly');
     } finally {
       this.#running = null;
     }
@@ -193,7 +193,7 @@ export class Trainer {
     origin: Pick<DroppedModel, 'base' | 'seed' | 'learned' | 'trainedAtMs'>,
   ): Promise<Outcome<string, string>> {
     const { before, after, extent, backend, weights } = result;
-    if (!isSound(before) || !isSound(after)) return fail('the training gave scores that are no numbers');
+    if (!isSound(before) || !isSound(after)) return fail('the training produced invalid scores');
     const { self: node, logger } = this.#deps;
     const model: DroppedModel = { ...origin, before, after, extent, backend, node };
     const scores = `loss ${round(after.loss)} instead of ${round(before.loss)} on tasks that were held out`;

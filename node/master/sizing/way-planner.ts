@@ -92,7 +92,7 @@ interface Forecast {
 const LONG_SECONDS = 2;
 
 const NEVER_BENCHMARKED =
-  'the task was never benchmarked, and its runs do not tell yet what cache it needs: an equal share of the ways';
+  'the task was never benchmarked, and its runs do not show its cache need yet, so it gets an equal share of the ways';
 
 const ONLY_TIMED =
   'the benchmark measured only run time, which shows nothing about cache, so runs are best effort; benchmark with cachegrind or resctrl for a cache curve';

@@ -93,7 +93,7 @@ export class CronRunner {
     if (!state || !step) return;
     const { schedule } = state;
     const reason = step.isMissed
-      ? (this.troubleOf(id) ?? 'there was no master to make its run in time')
+      ? (this.troubleOf(id) ?? 'there was no master to create its run in time')
       : this.#overlap(state);
     try {
       const failure = reason === null ? await this.#run(schedule, step.dueAtMs) : null;
@@ -107,7 +107,7 @@ export class CronRunner {
         { err: error, schedule: schedule.name, tenant: schedule.tenant },
         'schedule could not be served',
       );
-      this.#defer(id, { message: 'the master failed to make its run; its log has the cause' });
+      this.#defer(id, { message: 'the master failed to create its run; its log has the cause' });
     }
   }
 
@@ -115,7 +115,7 @@ export class CronRunner {
   #overlap({ schedule, lastRun }: ScheduleState): string | null {
     const last = lastRun && this.#deps.tables.run(lastRun.runId);
     return schedule.overlap === 'skip' && last && !isTerminal(last)
-      ? `run ${last.spec.id} was not over yet`
+      ? `run ${last.spec.id} had not finished yet`
       : null;
   }
 
@@ -142,7 +142,7 @@ export class CronRunner {
     if (outcome.ok)
       logger.info(
         { schedule: schedule.name, tenant: schedule.tenant, dueAtMs, reason },
-        'schedule got no run',
+        'scheduled run skipped',
       );
   }
 

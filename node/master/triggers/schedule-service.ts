@@ -129,7 +129,7 @@ export class ScheduleService {
       if (!allowed.ok) return allowed;
     }
     if (tables.schedules.all().length >= MAX_SCHEDULES) {
-      const message = `there are ${MAX_SCHEDULES} schedules, which is the most; delete one first`;
+      const message = `the cluster has reached the limit of ${MAX_SCHEDULES} schedules; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
     return null;
@@ -140,7 +140,7 @@ function faultOf({ cron, timezone, parameters }: ScheduleRequest, nowMs: number)
   const timetable = readTimetable({ cron, timezone });
   if (!timetable.ok) return fail({ code: 'BAD_REQUEST', message: timetable.error });
   if (timetable.value.after(nowMs) === null) {
-    const message = `${JSON.stringify(cron)} never comes: there is no such day`;
+    const message = `${JSON.stringify(cron)} never matches: there is no such day`;
     return fail({ code: 'UNPROCESSABLE', message });
   }
   if (parameters !== null && Buffer.byteLength(parameters) > MAX_SCHEDULED_PARAMETERS_BYTES) {

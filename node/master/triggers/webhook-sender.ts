@@ -127,7 +127,7 @@ export class WebhookSender {
     const webhook = tables.webhooks.get(id)?.webhook;
     if (!webhook || !tables.webhooks.isPending(id, runId)) return;
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
-    if (!run) return this.#settle(webhook, runId, 'the run was forgotten before it could be told of');
+    if (!run) return this.#settle(webhook, runId, 'the run expired before its event was delivered');
     const sent = await this.#send(webhook, run);
     if (sent.ok) {
       this.#troubles.delete(webhook.id);
@@ -144,7 +144,7 @@ export class WebhookSender {
     this.#tried.set(key, { failures, againAtMs });
     logger.debug(
       { webhook: webhook.name, tenant: webhook.tenant, run: runId, reason: sent.error.message },
-      'webhook did not take an event',
+      'webhook delivery failed',
     );
   }
 
@@ -153,7 +153,7 @@ export class WebhookSender {
     const opened = vault.open(`webhook ${webhook.id}`, webhook.secrets);
     if (!opened.ok) return fail(opened.error);
     const [secret] = opened.value;
-    if (!secret) return fail({ message: 'it has no secret to sign by: make it anew' });
+    if (!secret) return fail({ message: 'it has no signing secret: create it again' });
     const body = eventOf(run);
     const timestamp = String(Math.floor(clock.nowMs() / 1000));
     const signature = createHmac('sha256', secret.value).update(`${run.spec.id}.${timestamp}.${body}`);
@@ -181,7 +181,7 @@ export class WebhookSender {
     const { propose, clock, logger } = this.#deps;
     this.#tried.delete(`${id} ${runId}`);
     if (failure !== null && this.#deps.tables.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
-      logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook was not told');
+      logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook event dropped');
     await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
   }
 }

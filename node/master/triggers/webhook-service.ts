@@ -82,7 +82,7 @@ export class WebhookService {
       }
     }
     if (tables.webhooks.all().length >= MAX_WEBHOOKS) {
-      const message = `there are ${MAX_WEBHOOKS} webhooks, which is the most; delete one first`;
+      const message = `the cluster has reached the limit of ${MAX_WEBHOOKS} webhooks; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
     if (request.tenant === undefined) return null;

@@ -51,7 +51,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       tags: ['cluster'],
       summary: 'Back up the cluster',
       description:
-        "A snapshot of the cluster state and the files it refers to, for `fsched restore`. Only secrets are encrypted. A truncated response is not a valid backup.",
+        'A snapshot of the cluster state and the files it refers to, for `fsched restore`. Only secrets are encrypted. A truncated response is not a valid backup.',
       response: {
         200: RawBody('application/octet-stream', 'The backup.', 'fsched backup 1\n'),
         ...masterErrors(),
@@ -73,7 +73,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
     schema: {
       operationId: 'transferMaster',
       tags: ['cluster'],
-      summary: "Transfer leadership to another voter",
+      summary: 'Transfer leadership to another voter',
       body: HandoverBody,
       response: { 202: Handover, ...masterErrors(404, 409) },
     },
@@ -95,7 +95,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       tags: ['cluster'],
       summary: 'Invite a node into the cluster',
       description:
-        "Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there.",
+        'Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there.',
       body: WorkerBody,
       response: {
         200: MessageBody('The node is a member now.', ADDED),
@@ -130,7 +130,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'listWorkerInformation',
       tags: ['cluster'],
-      summary: "Get the system information of each worker",
+      summary: 'Get the system information of each worker',
       response: { 200: WorkerMap, ...masterErrors() },
     },
     handler: async (request) => presentWorkerMap(backend.cluster().members, reachOf(request).within),
@@ -167,7 +167,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'drainWorker',
       tags: ['cluster'],
-      summary: "Drain or undrain a member",
+      summary: 'Drain or undrain a member',
       params: WorkerParams,
       body: DrainBody,
       response: { 200: Drained, ...masterErrors(404) },

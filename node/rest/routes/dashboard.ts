@@ -47,8 +47,8 @@ export function dashboardRoutes(app: App): void {
     if (file === undefined) {
       const message =
         files.size === 0
-          ? "this build has no dashboard: build it with \"npm run build\""
-          : "the dashboard has no such file: reload the page";
+          ? 'this build has no dashboard: build it with "npm run build"'
+          : 'the dashboard has no such file: reload the page';
       throw new ApiError('NOT_FOUND', message);
     }
     return reply

@@ -28,9 +28,9 @@ export function eventRoutes(app: App, context: RouteContext): void {
     schema: {
       operationId: 'followEvents',
       tags: ['cluster'],
-      summary: "Stream cluster events",
+      summary: 'Stream cluster events',
       description:
-        "Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream.",
+        'Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream.',
       querystring: EventQuery,
       response: { 200: EventStream, ...localErrors(503) },
     },
@@ -71,5 +71,5 @@ function lastEventId({ headers }: FastifyRequest): number | null {
   const id = headers['last-event-id'];
   if (id === undefined || id === '') return null;
   if (typeof id === 'string' && /^\d{1,15}$/.test(id)) return Number(id);
-  throw new ApiError('BAD_REQUEST', "Last-Event-ID must be an event id (a whole number)");
+  throw new ApiError('BAD_REQUEST', 'Last-Event-ID must be an event id (a whole number)');
 }

@@ -124,7 +124,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       tags: ['execution'],
       summary: 'Run a task and wait for its result',
       description:
-        "Runs a task whose cache need is known from a benchmark or earlier runs. Any other task (mode INOP) runs only with `unmeasured`, or through /submit. With `Prefer: respond-async, wait=SECONDS`, a slower run returns 202 and its id. Repeating a request with the same Idempotency-Key returns the same run. A failed program also returns 200: check `state`, `exit_status` and `error`.",
+        'Runs a task whose cache need is known from a benchmark or earlier runs. Any other task (mode INOP) runs only with `unmeasured`, or through /submit. With `Prefer: respond-async, wait=SECONDS`, a slower run returns 202 and its id. Repeating a request with the same Idempotency-Key returns the same run. A failed program also returns 200: check `state`, `exit_status` and `error`.',
       body: RunBody,
       response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 422) },
     },
@@ -161,7 +161,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       tags: ['execution'],
       summary: 'Benchmark a task',
       description:
-        "Measures the task at enough way counts to determine its slowdown curve, which makes it ready for execution. The program executes several times. If one execution measures the whole curve, a second profile may be taken at half the input size. GET /runs?task_id= shows progress. Disconnecting cancels the benchmark. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it.",
+        'Measures the task at enough way counts to determine its slowdown curve, which makes it ready for execution. The program executes several times. If one execution measures the whole curve, a second profile may be taken at half the input size. GET /runs?task_id= shows progress. Disconnecting cancels the benchmark. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it.',
       body: BenchmarkBody,
       response: {
         200: BenchmarkAnswer,
@@ -203,7 +203,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       tags: ['execution'],
       summary: 'Submit a function',
       description:
-        "Runs the newest version of the function, or the one given as NAME@VERSION. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run.",
+        'Runs the newest version of the function, or the one given as NAME@VERSION. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run.',
       body: SubmitBody,
       querystring: SubmitQuery,
       response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
@@ -229,7 +229,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       tags: ['execution'],
       summary: 'Submit many runs',
       description:
-        "Combines several /submit requests. If a run is rejected because the queue is full, so are all later runs in the batch. Repeating a request with the same Idempotency-Key returns the same runs.",
+        'Combines several /submit requests. If a run is rejected because the queue is full, so are all later runs in the batch. Repeating a request with the same Idempotency-Key returns the same runs.',
       body: BatchBody,
       response: { 202: BatchAnswer, ...masterErrors() },
     },

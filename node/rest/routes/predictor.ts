@@ -42,7 +42,8 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'getModel',
       tags,
       summary: 'Show the predictor in use',
-      description: "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
+      description:
+        "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
       response: { 200: Model, ...masterErrors() },
     },
     handler: async () => presentModel(backend.predictor()),
@@ -58,7 +59,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'selectModel',
       tags,
-      summary: "Select a model version",
+      summary: 'Select a model version',
       body: SelectBody,
       response: { 200: Selected, ...masterErrors(404) },
     },
@@ -77,7 +78,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       tags,
       summary: "Train the model on the cluster's measurements",
       description:
-        "Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.",
+        'Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.',
       response: { 202: TrainingBegun, ...masterErrors(409) },
     },
     handler: async (_request, reply) => {
@@ -96,7 +97,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       tags,
       summary: 'Explain how many ways a run would get',
       description:
-        "Returns the measured points, the predicted curve with its uncertainty band, and the chosen ways. format=svg returns a chart (image/svg+xml).",
+        'Returns the measured points, the predicted curve with its uncertainty band, and the chosen ways. format=svg returns a chart (image/svg+xml).',
       querystring: ExplainQuery,
       response: { 200: ExplanationAnswer, ...masterErrors(404) },
     },

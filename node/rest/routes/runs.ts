@@ -96,7 +96,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       operationId: 'cancelRun',
       tags: ['runs'],
       summary: 'Cancel a run',
-      description: "A queued run is removed from the queue. A running one is killed.",
+      description: 'A queued run is removed from the queue. A running one is killed.',
       params: RunParams,
       response: { 200: RunDetail, ...masterErrors(404, 409) },
     },
@@ -115,7 +115,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     schema: {
       operationId: 'getRunOutput',
       tags: ['runs'],
-      summary: "Get the output of a run",
+      summary: 'Get the output of a run',
       description:
         "Returns one stream's output so far. With follow=true, streams it until the run finishes. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out.",
       params: RunParams,

@@ -68,9 +68,9 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'createSchedule',
       tags,
-      summary: "Create a cron schedule",
+      summary: 'Create a cron schedule',
       description:
-        "Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first.",
+        'Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first.',
       body: ScheduleBody,
       response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     },
@@ -90,7 +90,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'pauseSchedule',
       tags,
-      summary: "Pause or resume a schedule",
+      summary: 'Pause or resume a schedule',
       params: ScheduleParams,
       body: PauseBody,
       response: { 200: ScheduleAnswer, ...masterErrors(404) },
@@ -109,7 +109,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'deleteSchedule',
       tags,
       summary: 'Delete a schedule',
-      description: "Runs that the schedule already created are not affected.",
+      description: 'Runs that the schedule already created are not affected.',
       params: ScheduleParams,
       response: { 200: ScheduleAnswer, ...masterErrors(404) },
     },

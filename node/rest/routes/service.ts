@@ -55,7 +55,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
       tags: ['node'],
       summary: "Get this node's health",
       description:
-        "Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.",
+        'Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.',
       response: { 200: HealthAnswer, ...localErrors() },
     },
     handler: async ({ principal }) =>
@@ -69,8 +69,9 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getLiveness',
       tags: ['node'],
-      summary: "Liveness probe",
-      description: "Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.",
+      summary: 'Liveness probe',
+      description:
+        'Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.',
       response: { 200: ProbeAnswer, ...localErrors() },
     },
     handler: async () => ({ status: 'ok' }) as const,
@@ -83,9 +84,9 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getReadiness',
       tags: ['node'],
-      summary: "Readiness probe",
+      summary: 'Readiness probe',
       description:
-        "Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.",
+        'Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.',
       response: { 200: ProbeAnswer, ...localErrors(503) },
     },
     handler: async (_request, reply) => {
@@ -137,7 +138,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     schema: {
       operationId: 'getOpenApi',
       tags: ['node'],
-      summary: "Get this OpenAPI document",
+      summary: 'Get this OpenAPI document',
       response: {
         200: Type.Object(
           { openapi: Type.String() },

@@ -41,8 +41,7 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
         operationId: 'createTask',
         tags: ['tasks'],
         summary: 'Upload a task',
-        description:
-          "Streams a task file to the cluster. Responds once a quorum has it on disk.",
+        description: 'Streams a task file to the cluster. Responds once a quorum has it on disk.',
         consumes: ['multipart/form-data'],
         body: UploadForm,
         response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
@@ -129,7 +128,7 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       tags: ['tasks'],
       summary: "Set a function's concurrency limit",
       description:
-        "The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.",
+        'The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.',
       params: TaskParams,
       body: LimitsBody,
       response: { 200: TaskAnswer, ...masterErrors(404, 409) },
@@ -158,7 +157,7 @@ export function taskRoutes(app: App, { backend, options }: RouteContext): void {
       tags: ['tasks'],
       summary: 'Delete a task',
       description:
-        "Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. The function name then resolves to the newest remaining version.",
+        'Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. The function name then resolves to the newest remaining version.',
       params: TaskParams,
       querystring: DeleteTaskQuery,
       response: { 200: DeletedTask, ...masterErrors(404, 409) },

@@ -27,7 +27,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'listTenants',
       tags,
-      summary: "List tenants with their quotas and usage",
+      summary: 'List tenants with their quotas and usage',
       response: { 200: TenantList, ...masterErrors() },
     },
     handler: async (request) => {
@@ -44,7 +44,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'putTenant',
       tags,
-      summary: "Create a tenant or replace its settings",
+      summary: 'Create a tenant or replace its settings',
       params: TenantParams,
       body: TenantBody,
       response: { 200: TenantAnswer, ...masterErrors(404, 409) },
@@ -70,10 +70,10 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'deleteTenant',
       tags,
-      summary: "Delete an empty tenant",
+      summary: 'Delete an empty tenant',
       params: TenantParams,
       response: {
-        200: MessageBody("The tenant was deleted.", "tenant acme deleted"),
+        200: MessageBody('The tenant was deleted.', 'tenant acme deleted'),
         ...masterErrors(404, 409),
       },
     },

@@ -52,8 +52,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'createToken',
       tags,
-      summary: "Create a token",
-      description: "Not idempotent. If the response is lost, revoke the token and create another.",
+      summary: 'Create a token',
+      description: 'Not idempotent. If the response is lost, revoke the token and create another.',
       body: TokenBody,
       response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     },
@@ -70,9 +70,9 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'rotateToken',
       tags,
-      summary: "Rotate a token",
+      summary: 'Rotate a token',
       description:
-        "Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.",
+        'Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.',
       params: TokenParams,
       response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     },
@@ -90,7 +90,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'revokeToken',
       tags,
       summary: 'Revoke a token',
-      description: "Nodes reject the token once this request returns.",
+      description: 'Nodes reject the token once this request returns.',
       params: TokenParams,
       response: { 200: TokenAnswer, ...masterErrors(404) },
     },
@@ -104,15 +104,19 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'getAuditTrail',
       tags,
-      summary: "Get the audit log",
+      summary: 'Get the audit log',
       description:
-        "Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.",
+        'Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.',
       querystring: AuditQuery,
       response: { 200: AuditTrail, ...masterErrors() },
     },
     handler: async ({ query }) => {
       const sinceMs = query.since === undefined ? null : Date.parse(query.since);
-      if (Number.isNaN(sinceMs)) throw new ApiError('BAD_REQUEST', "\"since\" is not a valid time: use a time such as 2025-01-31T12:00:00Z");
+      if (Number.isNaN(sinceMs))
+        throw new ApiError(
+          'BAD_REQUEST',
+          '"since" is not a valid time: use a time such as 2025-01-31T12:00:00Z',
+        );
       return presentAudit(backend.auditTrail(sinceMs), query);
     },
   });

@@ -52,9 +52,9 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     schema: {
       operationId: 'createWebhook',
       tags,
-      summary: "Create a webhook",
+      summary: 'Create a webhook',
       description:
-        "Each finished run is posted as JSON at least once: {\"type\": \"run.succeeded\", \"timestamp\", \"data\"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.",
+        'Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
       body: WebhookBody,
       response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
     },
@@ -80,7 +80,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       operationId: 'deleteWebhook',
       tags,
       summary: 'Delete a webhook',
-      description: "Pending deliveries are discarded.",
+      description: 'Pending deliveries are discarded.',
       params: WebhookParams,
       response: { 200: WebhookAnswer, ...masterErrors(404) },
     },
@@ -93,5 +93,8 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
 function checkUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && /^https?:$/.test(url.protocol) && url.username === '' && url.password === '') return;
-  throw new ApiError('BAD_REQUEST', "\"url\" must be an HTTP or HTTPS URL without credentials, such as https://example.com/path");
+  throw new ApiError(
+    'BAD_REQUEST',
+    '"url" must be an HTTP or HTTPS URL without credentials, such as https://example.com/path',
+  );
 }

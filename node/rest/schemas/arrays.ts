@@ -133,7 +133,7 @@ export const ArrayList = Type.Object(
   { arrays: Type.Array(ArrayStatus), ...pageProperties },
   {
     title: 'ArrayList',
-    description: "Arrays, newest first.",
+    description: 'Arrays, newest first.',
     examples: [{ arrays: [example], total: 1, next: null }],
   },
 );

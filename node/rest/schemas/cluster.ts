@@ -19,7 +19,7 @@ export const WorkerBody = Type.Object(
       maxLength: 512,
       pattern: PLAIN_WORD,
       description:
-        "HOST, HOST:PORT or multiaddr of a running node that was started with a join token of this cluster.",
+        'HOST, HOST:PORT or multiaddr of a running node that was started with a join token of this cluster.',
       'x-expected': 'a host, host:port or multiaddr without spaces',
     }),
   },
@@ -31,12 +31,12 @@ export const RemovedBody = Type.Object(
   {
     message: Type.String(),
     revoked_tokens: Type.Array(Type.String(), {
-      description: "Ids of the join tokens that were revoked to prevent the node from rejoining.",
+      description: 'Ids of the join tokens that were revoked to prevent the node from rejoining.',
     }),
   },
   {
     title: 'RemovedWorker',
-    description: "The node was removed from the cluster.",
+    description: 'The node was removed from the cluster.',
     examples: [{ message: REMOVED, revoked_tokens: ['3f1c9a52d0e84b6f'] }],
   },
 );
@@ -73,8 +73,8 @@ const Worker = named('Worker', {
   load: jsonOf(nullable(load1)),
   profilers: jsonOf(profilers),
   troubles: jsonOf(troubles),
-  labels: Type.Array(Type.String(), { description: "Node labels, set with `fsched start --label`." }),
-  ways: nullable(Type.Integer({ description: "Total ways across all LLC domains." })),
+  labels: Type.Array(Type.String(), { description: 'Node labels, set with `fsched start --label`.' }),
+  ways: nullable(Type.Integer({ description: 'Total ways across all LLC domains.' })),
   free_ways: nullable(Type.Integer()),
   reserved: Type.Optional(jsonOf(MemberView.properties.reserved)),
   instances: Type.Optional(
@@ -91,7 +91,7 @@ const Worker = named('Worker', {
     ),
   ),
   llc: Type.Array(Domain, {
-    description: "Last-level caches. Empty until the node reports its capacity.",
+    description: 'Last-level caches. Empty until the node reports its capacity.',
   }),
 });
 export type WorkerJson = Static<typeof Worker>;
@@ -241,14 +241,15 @@ export const WorkerParams = Type.Object({
 });
 
 export const DrainBody = Type.Object(
-  { drained: Type.Boolean({ description: "A drained node accepts no new runs and transfers leadership." }) },
+  { drained: Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }) },
   { title: 'DrainRequest', examples: [{ drained: true }] },
 );
 export const Drained = Type.Object(
   { id: Type.String(), drained: Type.Boolean() },
   {
     title: 'Drained',
-    description: "The drain state is committed and survives a failover. GET /cluster shows the node's remaining runs.",
+    description:
+      "The drain state is committed and survives a failover. GET /cluster shows the node's remaining runs.",
     examples: [{ id: '12D3KooWExample', drained: true }],
   },
 );
@@ -261,7 +262,7 @@ export const ChangedLogLevel = Type.Object(
   { id: Type.String(), level: LogLevel },
   {
     title: 'ChangedLogLevel',
-    description: "The log level, which applies until the node restarts.",
+    description: 'The log level, which applies until the node restarts.',
     examples: [{ id: '12D3KooWExample', level: 'debug' }],
   },
 );
@@ -272,18 +273,18 @@ export const HandoverBody = Type.Object(
       Type.String({
         minLength: 1,
         maxLength: 128,
-        description: "Id of the target voter. Default: the voter with the most up-to-date log.",
+        description: 'Id of the target voter. Default: the voter with the most up-to-date log.',
       }),
     ),
   },
   { title: 'HandoverRequest', examples: [{ to: '12D3KooWExample' }] },
 );
 export const Handover = Type.Object(
-  { to: Type.String(), term: Type.Integer({ description: "The term that the transfer ends." }) },
+  { to: Type.String(), term: Type.Integer({ description: 'The term that the transfer ends.' }) },
   {
     title: 'Handover',
     description:
-      "The transfer has started. GET /cluster shows the new master in a later term, or the same term if the transfer failed.",
+      'The transfer has started. GET /cluster shows the new master in a later term, or the same term if the transfer failed.',
     examples: [{ to: '12D3KooWExample', term: 3 }],
   },
 );

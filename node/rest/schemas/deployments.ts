@@ -15,7 +15,10 @@ const [taskExample] = TaskAnswer.examples;
 export const DeployBody = Type.Object(
   {
     sha256: { ...Sha256, description: 'Hash of the code, as POST /files returned it.' },
-    file_name: { ...FileName, description: "Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked." },
+    file_name: {
+      ...FileName,
+      description: 'Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked.',
+    },
     ...FunctionConfig.properties,
     secrets: Type.Optional(SecretsField),
     upgrade: Type.Optional(

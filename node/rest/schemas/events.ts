@@ -7,7 +7,7 @@ import { jsonOf } from '../json.ts';
 export const EventQuery = Type.Object({
   after: Type.Optional({
     ...EventId,
-    description: "Start after this event id; 0 replays all retained events. Default: only new events.",
+    description: 'Start after this event id; 0 replays all retained events. Default: only new events.',
   }),
   type: Type.Optional(Type.Enum([...EVENT_TYPES])),
   run: Type.Optional(RunId),
@@ -39,6 +39,6 @@ const example: EventJson = {
 };
 
 export const EventStream = {
-  description: "A stream of server-sent events. Each `data` field is JSON with this schema.",
+  description: 'A stream of server-sent events. Each `data` field is JSON with this schema.',
   content: { 'text/event-stream': { schema: EventJson, example } },
 };

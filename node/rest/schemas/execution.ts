@@ -34,7 +34,7 @@ export const RunBody = Type.Object(
     unmeasured: Type.Optional(
       Type.Boolean({
         description:
-          "Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false.",
+          'Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false.',
       }),
     ),
   },
@@ -49,7 +49,12 @@ export const BENCHMARKED = 'Benchmarking was successful and task is ready for ex
 export const RunAnswer = Type.Union(
   [
     Type.Object({ result: Result, mode: Type.Enum(['INOP', 'BENCHMARKED', 'ASSISTED']) }),
-    Type.Object({ message: Type.String({ description: "Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`." }) }),
+    Type.Object({
+      message: Type.String({
+        description:
+          "Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`.",
+      }),
+    }),
   ],
   {
     title: 'RunAnswer',
@@ -66,7 +71,7 @@ export const BenchmarkBody = Type.Object(
     profiler: Type.Optional(
       Type.Enum(['auto', ...PROFILERS], {
         description:
-          "Measurement method. resctrl: timing in real cache partitions. cachegrind: cache simulation. wallclock: timing only, with no cache information. auto: the first of these that a node supports.",
+          'Measurement method. resctrl: timing in real cache partitions. cachegrind: cache simulation. wallclock: timing only, with no cache information. auto: the first of these that a node supports.',
         'x-expected': 'auto, resctrl, cachegrind or wallclock',
       }),
     ),
@@ -75,7 +80,7 @@ export const BenchmarkBody = Type.Object(
         minimum: 2,
         maximum: 48,
         description:
-          "Maximum measured executions, after one unmeasured execution. The model selects the most informative way counts. Default: as many as the curve needs.",
+          'Maximum measured executions, after one unmeasured execution. The model selects the most informative way counts. Default: as many as the curve needs.',
       }),
     ),
   },
@@ -102,7 +107,7 @@ export const BenchmarkAnswer = Type.Object(
       input_size: Type.Integer(),
       time: Type.String({
         description:
-          "Mean time with the most ways, such as \"850us\", \"15ms\" or \"1.234s\". With cachegrind it is an estimate for a 1 GHz machine.",
+          'Mean time with the most ways, such as "850us", "15ms" or "1.234s". With cachegrind it is an estimate for a 1 GHz machine.',
       }),
     }),
   },
@@ -117,12 +122,12 @@ export const SubmitBody = Type.Object(
   {
     function_name: {
       ...FunctionName,
-      description: "Function to run: NAME for the newest version, or NAME@VERSION.",
+      description: 'Function to run: NAME for the newest version, or NAME@VERSION.',
     },
     parameters: Type.Optional(
       Type.Unknown({
         description:
-          "Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.",
+          'Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.',
       }),
     ),
     max_slowdown: Type.Optional(MaxSlowdownField),
@@ -161,12 +166,12 @@ export const BatchBody = Type.Object(
 export const BatchAnswer = Type.Object(
   {
     runs: Type.Array(Type.Union([Type.Object({ run_id: Type.String(), state }), Refusal]), {
-      description: "In request order: each created run, or the reason it was rejected.",
+      description: 'In request order: each created run, or the reason it was rejected.',
     }),
   },
   {
     title: 'BatchAnswer',
-    description: "Entries with a run_id are committed and will execute.",
+    description: 'Entries with a run_id are committed and will execute.',
     examples: [
       {
         runs: [
@@ -183,8 +188,7 @@ export const SubmitQuery = Type.Object({
     Type.Number({
       minimum: 0,
       maximum: 3600,
-      description:
-        "Seconds to wait for the run to finish. Behind a proxy, 202 may come earlier.",
+      description: 'Seconds to wait for the run to finish. Behind a proxy, 202 may come earlier.',
       'x-expected': 'a number of seconds from 0 to 3600',
     }),
   ),
@@ -194,8 +198,8 @@ export const Accepted = Type.Object(
   { run_id: Type.String(), status_url: Type.String(), state },
   {
     title: 'AcceptedRun',
-    description: "The run is committed and will execute.",
-    headers: { location: { type: 'string', description: "Path at which to poll the run." } },
+    description: 'The run is committed and will execute.',
+    headers: { location: { type: 'string', description: 'Path at which to poll the run.' } },
     examples: [{ run_id: 'run123', status_url: '/runs/run123', state: 'queued' }],
   },
 );

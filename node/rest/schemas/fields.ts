@@ -16,7 +16,7 @@ export const named = <P extends TProperties>(title: string, properties: P) =>
 /** Old clients send digits in a string. */
 export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0-9]{1,16}$' })], {
   description:
-    "Input size, passed to the program as its last argument. Old clients may send it as a string of digits.",
+    'Input size, passed to the program as its last argument. Old clients may send it as a string of digits.',
   'x-expected': `a whole number from 0 to ${MAX_INPUT_SIZE}`,
   examples: [1024],
 });
@@ -55,39 +55,43 @@ const explained: Readonly<Record<number, readonly [string, string, string]>> = {
     'The request is malformed; the message says what is wrong.',
     'missing in the body: task_id',
   ],
-  401: ['UNAUTHORIZED', "The API token is missing or invalid.", "authentication required"],
+  401: ['UNAUTHORIZED', 'The API token is missing or invalid.', 'authentication required'],
   403: [
     'FORBIDDEN',
     "The token lacks the required scope or tenant, or the request's Host or Origin is not allowed.",
-    "cross-origin requests need an API token",
+    'cross-origin requests need an API token',
   ],
-  404: ['NOT_FOUND', "The resource does not exist.", 'there is no task "abc"; GET /tasks lists them'],
-  409: ['CONFLICT', "The request conflicts with the current state.", "run abc has already finished (succeeded)"],
+  404: ['NOT_FOUND', 'The resource does not exist.', 'there is no task "abc"; GET /tasks lists them'],
+  409: [
+    'CONFLICT',
+    'The request conflicts with the current state.',
+    'run abc has already finished (succeeded)',
+  ],
   413: ['TOO_LARGE', 'The body is too large.', 'the file is larger than 268435456 bytes'],
-  415: [
-    'UNSUPPORTED_MEDIA_TYPE',
-    "The content type or encoding is not supported.",
-    'the body must be JSON',
+  415: ['UNSUPPORTED_MEDIA_TYPE', 'The content type or encoding is not supported.', 'the body must be JSON'],
+  422: [
+    'UNPROCESSABLE',
+    'The request was valid, but the program failed.',
+    'the program exited with status 1',
   ],
-  422: ['UNPROCESSABLE', "The request was valid, but the program failed.", 'the program exited with status 1'],
   429: [
     'QUEUE_FULL',
-    "The queue is full (QUEUE_FULL), or the caller exceeded its rate limit (RATE_LIMITED); see Retry-After.",
+    'The queue is full (QUEUE_FULL), or the caller exceeded its rate limit (RATE_LIMITED); see Retry-After.',
     'the queue is full (1024 runs): try again later',
   ],
   500: [
     'WORKER_UNRESPONSIVE',
-    "A worker did not respond, or this node had an internal error.",
-    "no response from 192.168.1.10",
+    'A worker did not respond, or this node had an internal error.',
+    'no response from 192.168.1.10',
   ],
   507: [
     'DISK_FULL',
     "The master's disk is nearly full; see Retry-After.",
-    "the disk of /var/lib/fsched is full: free some space before uploading",
+    'the disk of /var/lib/fsched is full: free some space before uploading',
   ],
   503: [
     'NO_MASTER',
-    "There is no master (NO_MASTER), or this node is temporarily unable to serve the request (UNAVAILABLE); see Retry-After.",
+    'There is no master (NO_MASTER), or this node is temporarily unable to serve the request (UNAVAILABLE); see Retry-After.',
     'the cluster has no master',
   ],
 };
@@ -99,9 +103,11 @@ const RetryAfter = {
 const RETRYABLE = [429, 503, 507];
 
 export const Refusal = named('Refusal', {
-  message: Type.String({ description: "Human-readable problem and remedy. The wording can change between releases." }),
+  message: Type.String({
+    description: 'Human-readable problem and remedy. The wording can change between releases.',
+  }),
   code: Type.Enum(Object.keys(STATUS_OF).sort() as ApiErrorCode[], {
-    description: "Stable, machine-readable error code.",
+    description: 'Stable, machine-readable error code.',
   }),
 });
 

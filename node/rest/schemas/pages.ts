@@ -23,8 +23,8 @@ export const PageQuery = {
   cursor: Type.Optional(
     Type.String({
       pattern: '^[0-9]{1,15}[.].{1,128}$',
-      description: "The `next` value of the previous page.",
-      'x-expected': "the \"next\" value of the previous page",
+      description: 'The `next` value of the previous page.',
+      'x-expected': 'the "next" value of the previous page',
     }),
   ),
 };
@@ -39,8 +39,8 @@ export const OptionalPageQuery = {
 
 /** What each page has beside its items. */
 export const pageProperties = {
-  total: Type.Integer({ description: "Total number of entries across all pages." }),
-  next: nullable(Type.String({ description: "`cursor` of the next page; null on the last page." })),
+  total: Type.Integer({ description: 'Total number of entries across all pages.' }),
+  next: nullable(Type.String({ description: '`cursor` of the next page; null on the last page.' })),
 };
 
 interface Asked {

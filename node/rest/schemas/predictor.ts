@@ -17,7 +17,7 @@ import { Drift, meanOrNull } from './tasks.ts';
 
 export const Generosity = Type.Object(
   { generosity: Type.Number({ description: 'How much cache a run is granted beyond what it needs.' }) },
-  { title: 'Generosity', description: "The current generosity.", examples: [{ generosity: -0.1 }] },
+  { title: 'Generosity', description: 'The current generosity.', examples: [{ generosity: -0.1 }] },
 );
 
 const { tasks, points } = jsonProperties(LearnedFrom.properties);
@@ -29,33 +29,37 @@ const ModelNode = Type.Object({
   name: Type.String(),
   alive: Type.Boolean(),
   backend: nullable(Backend),
-  version: nullable(Type.Integer({ description: "Model version loaded on the node. Null if it has none or has not reported yet." })),
+  version: nullable(
+    Type.Integer({
+      description: 'Model version loaded on the node. Null if it has none or has not reported yet.',
+    }),
+  ),
 });
 
 export const Model = Type.Object(
   {
     model: Type.String(),
     backend: Backend,
-    version: Type.Integer({ description: "Model version that the master uses; 0 is the bundled model." }),
+    version: Type.Integer({ description: 'Model version that the master uses; 0 is the bundled model.' }),
     description: Type.String(),
     generosity: Type.Number(),
-    sha256: nullable(Type.String({ description: "SHA-256 of the model weights in use." })),
+    sha256: nullable(Type.String({ description: 'SHA-256 of the model weights in use.' })),
     current: Type.Integer({ description: 'The version that every node should use.' }),
     versions: Type.Array(jsonOf(ModelVersion), {
-      description: "Selectable versions other than 0, oldest first.",
+      description: 'Selectable versions other than 0, oldest first.',
     }),
     dropped: Type.Array(jsonOf(DroppedModel), {
-      description: "Candidates rejected for not improving the score, oldest first.",
+      description: 'Candidates rejected for not improving the score, oldest first.',
     }),
     nodes: Type.Array(ModelNode),
     training: Type.Object({
       running: nullable(Type.Object({ since: Timestamp, tasks, points })),
-      last: nullable(Type.String({ description: "Outcome of the last training under the current master." })),
+      last: nullable(Type.String({ description: 'Outcome of the last training under the current master.' })),
     }),
   },
   {
     title: 'Model',
-    description: "The predictor in use, its versions and the version on each node.",
+    description: 'The predictor in use, its versions and the version on each node.',
     examples: [
       {
         model: 'fsched',
@@ -97,7 +101,7 @@ export const SelectBody = Type.Object(
     version: Type.Integer({
       minimum: 0,
       maximum: Number.MAX_SAFE_INTEGER,
-      description: "A version that GET /predictor/model lists, or 0 for the bundled model.",
+      description: 'A version that GET /predictor/model lists, or 0 for the bundled model.',
       'x-expected': 'a version that GET /predictor/model lists, or 0',
     }),
   },
@@ -108,8 +112,8 @@ export const Selected = Type.Object(
   { message: Type.String(), current: Type.Integer() },
   {
     title: 'ChosenModel',
-    description: "The selection is committed. Nodes load the version in the background.",
-    examples: [{ message: "version 1 is now current", current: 1 }],
+    description: 'The selection is committed. Nodes load the version in the background.',
+    examples: [{ message: 'version 1 is now current', current: 1 }],
   },
 );
 
@@ -117,8 +121,8 @@ export const TrainingBegun = Type.Object(
   { message: Type.String(), tasks, points },
   {
     title: 'Training',
-    description: "Training continues in the background; see `training` in GET /predictor/model.",
-    examples: [{ message: "training started on 30 points of 4 tasks", tasks: 4, points: 30 }],
+    description: 'Training continues in the background; see `training` in GET /predictor/model.',
+    examples: [{ message: 'training started on 30 points of 4 tasks', tasks: 4, points: 30 }],
   },
 );
 
@@ -126,23 +130,26 @@ export const ExplainQuery = Type.Object({
   task_id: Type.Optional(TaskId),
   function: Type.Optional({
     ...FunctionName,
-    description: "Alternative to task_id: NAME for the newest version of a function, or NAME@VERSION.",
+    description: 'Alternative to task_id: NAME for the newest version of a function, or NAME@VERSION.',
   }),
   input_size: InputSize,
   max_slowdown: Type.Optional(MaxSlowdownField),
   format: Type.Optional(
-    Type.Enum(['json', 'svg'], { description: "Response format. Default: json.", 'x-expected': 'json or svg' }),
+    Type.Enum(['json', 'svg'], {
+      description: 'Response format. Default: json.',
+      'x-expected': 'json or svg',
+    }),
   ),
 });
 
 const Measured = Type.Object({
   input_size: Type.Integer(),
   profiler: Type.Enum([...PROFILERS, 'run'], {
-    description: "Measurement method; `run` means timings of runs with enforced ways.",
+    description: 'Measurement method; `run` means timings of runs with enforced ways.',
   }),
   origin: Type.Enum(['benchmark', 'run']),
   way_bytes: Type.Integer(),
-  weight: Type.Number({ description: "Current weight of this evidence, from 0 to 1." }),
+  weight: Type.Number({ description: 'Current weight of this evidence, from 0 to 1.' }),
   points: Type.Array(
     Type.Object({ ways: Type.Number(), mean_seconds: Type.Number(), samples: Type.Integer() }),
   ),
@@ -153,16 +160,20 @@ const ExplanationBody = named('Explanation', {
   function: Type.String(),
   input_size: Type.Integer(),
   mode: jsonOf(Mode),
-  ways: Type.Integer({ description: "Ways that a run would request now." }),
-  needed: nullable(Type.Integer({ description: "Minimum ways for the allowed slowdown; any others come from generosity. Null if unknown." })),
+  ways: Type.Integer({ description: 'Ways that a run would request now.' }),
+  needed: nullable(
+    Type.Integer({
+      description: 'Minimum ways for the allowed slowdown; any others come from generosity. Null if unknown.',
+    }),
+  ),
   why: Type.String(),
   expected_slowdown: nullable(Type.Number()),
-  at_most: nullable(Type.Number({ description: "Upper bound of the predicted slowdown." })),
+  at_most: nullable(Type.Number({ description: 'Upper bound of the predicted slowdown.' })),
   max_slowdown: Type.Number(),
   generosity: Type.Number(),
   cache: Type.Object(
     { ways: Type.Integer(), way_bytes: Type.Integer() },
-    { description: "The cache geometry that the prediction assumes." },
+    { description: 'The cache geometry that the prediction assumes.' },
   ),
   model: Type.Object({
     backend: Backend,
@@ -176,20 +187,24 @@ const ExplanationBody = named('Explanation', {
     }),
   ),
   slowdown: Type.Array(Type.Number(), {
-    description: "Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a prediction (mode INOP).",
+    description:
+      'Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a prediction (mode INOP).',
   }),
   quantiles: Type.Array(Type.Object({ level: Type.Number(), slowdown: Type.Array(Type.Number()) }), {
-    description: "Quantiles of the predicted slowdown. Empty if the method does not estimate uncertainty.",
+    description: 'Quantiles of the predicted slowdown. Empty if the method does not estimate uncertainty.',
   }),
   measured: Type.Array(Measured),
   calibration: nullable(
     Type.Object(
       {
-        price: Type.Number({ description: "Measured cost of a cache miss, relative to the simulated cost." }),
-        aim: Type.Number({ description: "Fraction of the allowed slowdown that the allocation targets." }),
-        runs: Type.Integer({ description: "Number of runs with enforced ways behind this calibration." }),
+        price: Type.Number({ description: 'Measured cost of a cache miss, relative to the simulated cost.' }),
+        aim: Type.Number({ description: 'Fraction of the allowed slowdown that the allocation targets.' }),
+        runs: Type.Integer({ description: 'Number of runs with enforced ways behind this calibration.' }),
       },
-      { description: "Calibration of simulated profiles. Null if nothing was simulated or ways are not enforced." },
+      {
+        description:
+          'Calibration of simulated profiles. Null if nothing was simulated or ways are not enforced.',
+      },
     ),
   ),
   drift: Drift,
@@ -203,7 +218,7 @@ const explanationExample: ExplanationJson = {
   mode: 'BENCHMARKED',
   ways: 2,
   needed: 2,
-  why: "2 of 4 ways are the fewest that stay within 5 % slowdown",
+  why: '2 of 4 ways are the fewest that stay within 5 % slowdown',
   expected_slowdown: 1.01,
   at_most: 1.04,
   max_slowdown: 1.05,
@@ -235,7 +250,7 @@ const explanationExample: ExplanationJson = {
 
 /** JSON, or a picture for who asks for it. */
 export const ExplanationAnswer = {
-  description: "The ways that a run would request now, and why. format=svg returns a chart.",
+  description: 'The ways that a run would request now, and why. format=svg returns a chart.',
   content: {
     'application/json': { schema: ExplanationBody, example: explanationExample },
     'image/svg+xml': { schema: Type.String(), example: '<svg xmlns="http://www.w3.org/2000/svg"/>' },

@@ -25,7 +25,7 @@ export const shownOptionFields = fieldsOf(RUN_OPTIONS, 'response');
 export const recurringOptionFields = fieldsOf(RECURRING_OPTIONS, 'request');
 export const RecurringOptionsJson = Type.Optional({
   ...jsonOf(RecurringOptions),
-  description: "The options of each created run. Absent if none are set.",
+  description: 'The options of each created run. Absent if none are set.',
 });
 
 type Body = Static<TObject<typeof runOptionFields>>;

@@ -41,29 +41,32 @@ const Bytes = (stream: string) =>
 /** The seed's fields first, under its names (`cos`: class of service, our ways); then what we add. */
 export const Result = named('Result', {
   id: Type.String({ description: 'Id of the run.' }),
-  cos: Type.Integer({ description: "Last-level cache ways allocated to the run; the same as `ways`." }),
+  cos: Type.Integer({ description: 'Last-level cache ways allocated to the run; the same as `ways`.' }),
   command: Type.String(),
   input_size: Type.Integer(),
   pid,
   stdout: Type.String(),
   stderr: Type.String(),
   exit_status: nullable(
-    Type.Integer({ description: "Exit code of the program: 128 + N if signal N killed it, 127 if it could not start." }),
+    Type.Integer({
+      description: 'Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.',
+    }),
   ),
-  timestamp: nullable({ ...Timestamp, description: "When the program started." }),
+  timestamp: nullable({ ...Timestamp, description: 'When the program started.' }),
   execution_time: Type.Object({ secs: Type.Integer(), nanos: Type.Integer() }),
   warm: nullable(
     Type.Boolean({
-      description: "Whether the run used a pre-started process. Null if the node did not report it.",
+      description: 'Whether the run used a pre-started process. Null if the node did not report it.',
     }),
   ),
   prepared_at: nullable({
     ...Timestamp,
-    description: "When the run's directory, file, user and ways were ready. Null if the node did not report it.",
+    description:
+      "When the run's directory, file, user and ways were ready. Null if the node did not report it.",
   }),
   ended_at: nullable({
     ...Timestamp,
-    description: "When the program exited. Null if it never started.",
+    description: 'When the program exited. Null if it never started.',
   }),
   usage: jsonOf(nullable(ProgramUsage)),
   node: nullable(Type.String()),
@@ -73,12 +76,12 @@ export const Result = named('Result', {
   enforcement_reason: nullable(Type.String()),
   cache_use: jsonOf(nullable(CacheUse)),
   bandwidth_percent: nullable(
-    Type.Integer({ description: "Memory bandwidth limit of the run. Null if it had no individual limit." }),
+    Type.Integer({ description: 'Memory bandwidth limit of the run. Null if it had no individual limit.' }),
   ),
   usual_ways: nullable(
     Type.Integer({
       description:
-        "Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often; null if it always had `ways`.",
+        'Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often; null if it always had `ways`.',
     }),
   ),
   isolation: jsonOf(nullable(Isolation)),
@@ -157,14 +160,16 @@ const { taskId, purpose, mode, command, inputSize, measure, createdAtMs } = RunS
 
 const RunSummary = named('Run', {
   run_id: jsonOf(RunId),
-  function_name: nullable(Type.String({ description: "Function name. Null if the function was deleted." })),
+  function_name: nullable(Type.String({ description: 'Function name. Null if the function was deleted.' })),
   ...jsonProperties({ taskId, purpose, mode, command, inputSize, measure, createdAtMs }),
   choice,
   state: jsonOf(RunState),
   time_limit_seconds: Type.Number(),
   node: nullable(Type.String()),
   domain: nullable(Type.Integer()),
-  ways: Type.Integer({ description: "Ways allocated to the run, or the ways requested if it is not placed yet." }),
+  ways: Type.Integer({
+    description: 'Ways allocated to the run, or the ways requested if it is not placed yet.',
+  }),
   measurement: nullable(
     Type.Object(
       {
@@ -180,12 +185,12 @@ const RunSummary = named('Run', {
   secrets: { ...SecretNames, description: "Names of the run's secrets, in addition to the task's." },
   tenant: TenantName,
   ...shownOptionFields,
-  retried: Type.Integer({ description: "Number of retries after the program failed." }),
+  retried: Type.Integer({ description: 'Number of retries after the program failed.' }),
   attempts: Type.Integer(),
-  assigned_at: nullable({ ...Timestamp, description: "When the latest attempt was placed on a node." }),
+  assigned_at: nullable({ ...Timestamp, description: 'When the latest attempt was placed on a node.' }),
   started_at: nullable(Timestamp),
   finished_at: nullable(Timestamp),
-  error: nullable(Type.String({ description: "The cause of the failure and its remedy." })),
+  error: nullable(Type.String({ description: 'The cause of the failure and its remedy.' })),
 });
 export type RunSummaryJson = Static<typeof RunSummary>;
 
@@ -219,33 +224,35 @@ const summaryExample: RunSummaryJson = {
 
 const Race = Type.Object(
   {
-    run_id: Type.String({ description: "Run id of the speculative attempt, which has its own record." }),
-    node: Type.String({ description: "Node of the speculative attempt." }),
-    after_seconds: Type.Number({ description: "Seconds from the placement of the first attempt to the speculative attempt." }),
-    expected_seconds: Type.Number({ description: "Expected duration of the run, in seconds." }),
+    run_id: Type.String({ description: 'Run id of the speculative attempt, which has its own record.' }),
+    node: Type.String({ description: 'Node of the speculative attempt.' }),
+    after_seconds: Type.Number({
+      description: 'Seconds from the placement of the first attempt to the speculative attempt.',
+    }),
+    expected_seconds: Type.Number({ description: 'Expected duration of the run, in seconds.' }),
     state: {
       ...jsonOf(RunState),
-      description:
-        "State of the speculative attempt; `succeeded` if it produced the result.",
+      description: 'State of the speculative attempt; `succeeded` if it produced the result.',
     },
     beaten_node: nullable(
-      Type.String({ description: "Node of the first attempt if the speculative attempt won, else null." }),
+      Type.String({ description: 'Node of the first attempt if the speculative attempt won, else null.' }),
     ),
   },
   {
-    description: "The speculative attempt started because the run was much slower than expected. Null if there was none.",
+    description:
+      'The speculative attempt started because the run was much slower than expected. Null if there was none.',
   },
 );
 
 const Receipt = Type.Object(
   {
     alone_seconds: Type.Number({
-      description: "Estimated duration if the program had run alone with the whole cache.",
+      description: 'Estimated duration if the program had run alone with the whole cache.',
     }),
-    alone_least_seconds: Type.Number({ description: "5th percentile of the `alone_seconds` estimate." }),
-    alone_most_seconds: Type.Number({ description: "95th percentile of the `alone_seconds` estimate." }),
-    sharing_cost_seconds: Type.Number({ description: "Time that the run took beyond `alone_seconds`." }),
-    basis: Type.String({ description: "How much cache the run had." }),
+    alone_least_seconds: Type.Number({ description: '5th percentile of the `alone_seconds` estimate.' }),
+    alone_most_seconds: Type.Number({ description: '95th percentile of the `alone_seconds` estimate.' }),
+    sharing_cost_seconds: Type.Number({ description: 'Time that the run took beyond `alone_seconds`.' }),
+    basis: Type.String({ description: 'How much cache the run had.' }),
   },
   {
     description:
@@ -268,49 +275,49 @@ export const RunDetail = Type.Object(
             }),
           ),
         },
-        { description: "Why the run is waiting. Null if it is not waiting, or this node does not know." },
+        { description: 'Why the run is waiting. Null if it is not waiting, or this node does not know.' },
       ),
     ),
     ways_reason: nullable(
       Type.String({
         description:
-          "Why the run has this number of ways, and how many it would get alone. Null for benchmarks.",
+          'Why the run has this number of ways, and how many it would get alone. Null for benchmarks.',
       }),
     ),
     node_reason: nullable(
       Type.String({
         description:
-          "Why the node was chosen, and why up to six others were not. Null before placement, or if a member ran an older version.",
+          'Why the node was chosen, and why up to six others were not. Null before placement, or if a member ran an older version.',
       }),
     ),
     receipt: nullable(Receipt),
     race: nullable(Race),
     rival_of: nullable(
-      Type.String({ description: "For a speculative attempt, the id of the original run. Otherwise null." }),
+      Type.String({ description: 'For a speculative attempt, the id of the original run. Otherwise null.' }),
     ),
     earlier_attempts: Type.Optional(
       Type.Array(AttemptJson, {
-        description: "Attempts after which the run was requeued, oldest first. Absent if there are none.",
+        description: 'Attempts after which the run was requeued, oldest first. Absent if there are none.',
       }),
     ),
     result: nullable(Result),
   },
   {
     title: 'RunDetail',
-    description: "The run, with its result once it has finished.",
+    description: 'The run, with its result once it has finished.',
     examples: [
       {
         ...summaryExample,
         waits: null,
         ways_reason:
           '3 ways keep it within 5 % of its time with the whole cache; 1 more was free and helps it',
-        node_reason: "alpha had capacity; beta had too few free ways",
+        node_reason: 'alpha had capacity; beta had too few free ways',
         receipt: {
           alone_seconds: 0.014,
           alone_least_seconds: 0.012,
           alone_most_seconds: 0.015,
           sharing_cost_seconds: 0.001,
-          basis: "its ways were not enforced, and it shared the cache with 1 other run on average",
+          basis: 'its ways were not enforced, and it shared the cache with 1 other run on average',
         },
         race: null,
         rival_of: null,
@@ -362,10 +369,13 @@ export const RunParams = Type.Object({ run_id: RunId });
 
 export const OutputQuery = Type.Object({
   stream: Type.Optional(
-    Type.Enum(['stdout', 'stderr'], { description: "Output stream. Default: stdout.", 'x-expected': 'stdout or stderr' }),
+    Type.Enum(['stdout', 'stderr'], {
+      description: 'Output stream. Default: stdout.',
+      'x-expected': 'stdout or stderr',
+    }),
   ),
   follow: Type.Optional(
-    Type.Boolean({ description: "Stream the output until the run finishes.", 'x-expected': 'true or false' }),
+    Type.Boolean({ description: 'Stream the output until the run finishes.', 'x-expected': 'true or false' }),
   ),
 });
 

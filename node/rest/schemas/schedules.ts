@@ -29,7 +29,7 @@ const bodyExample = {
 export const ScheduleBody = Type.Object(
   {
     name,
-    function_name: { ...function_name, description: "Function to run; each run uses its newest version." },
+    function_name: { ...function_name, description: 'Function to run; each run uses its newest version.' },
     cron,
     timezone: Type.Optional({ ...timezone, default: DEFAULTS.timezone }),
     parameters,
@@ -47,7 +47,7 @@ export const ScheduleParams = Type.Object({ name: ScheduleName });
 export const PauseBody = Type.Object(
   {
     paused: Type.Boolean({
-      description: "True pauses the schedule, false resumes it. Occurrences during the pause are skipped.",
+      description: 'True pauses the schedule, false resumes it. Occurrences during the pause are skipped.',
     }),
   },
   { title: 'SchedulePause', examples: [{ paused: true }] },
@@ -56,26 +56,32 @@ export const PauseBody = Type.Object(
 const { id: _, parameters: __, tenantScoped: _scoped, timeLimitMs: _limit, ...told } = Schedule.properties;
 const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
-  parameters: Type.Unknown({ description: "Parameters of each run, as submitted. Null if there are none." }),
+  parameters: Type.Unknown({ description: 'Parameters of each run, as submitted. Null if there are none.' }),
   time_limit_seconds,
   options: RecurringOptionsJson,
   paused: Type.Boolean(),
-  next_at: nullable({ ...Timestamp, description: "When the next run is due; null while the schedule is paused." }),
+  next_at: nullable({
+    ...Timestamp,
+    description: 'When the next run is due; null while the schedule is paused.',
+  }),
   last_run: nullable(
     Type.Object({
       run_id: Type.String(),
       due_at: Timestamp,
-      state: { ...jsonOf(nullable(RunState)), description: "State of the run. Null if it is no longer retained." },
+      state: {
+        ...jsonOf(nullable(RunState)),
+        description: 'State of the run. Null if it is no longer retained.',
+      },
     }),
   ),
   last_skipped: nullable(
     Type.Object(
       { due_at: Timestamp, reason: Type.String() },
-      { description: "The last occurrence that was skipped." },
+      { description: 'The last occurrence that was skipped.' },
     ),
   ),
   trouble: nullable(
-    Type.String({ description: "Why the run that is due has not been created yet. Creation is retried." }),
+    Type.String({ description: 'Why the run that is due has not been created yet. Creation is retried.' }),
   ),
 });
 export type ScheduleJson = Static<typeof ScheduleObject>;
@@ -98,7 +104,7 @@ const example: ScheduleJson = {
 export const ScheduleAnswer = { ...ScheduleObject, description: 'The schedule.', examples: [example] };
 export const ScheduleList = Type.Object(
   { schedules: Type.Array(ScheduleObject) },
-  { title: 'ScheduleList', description: "Schedules, oldest first.", examples: [{ schedules: [example] }] },
+  { title: 'ScheduleList', description: 'Schedules, oldest first.', examples: [{ schedules: [example] }] },
 );
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {

@@ -18,12 +18,12 @@ export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',
   additionalProperties: { type: 'string' },
   description: `Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: ${MAX_SECRETS} secrets, ${MAX_SECRET_BYTES / 1024} KiB each, ${MAX_SECRETS_BYTES / 1024} KiB in total.`,
-  'x-expected': "an object that maps names to base64 strings",
+  'x-expected': 'an object that maps names to base64 strings',
   examples: [{ DB_PASSWORD: 'aHVudGVyMg==' }],
 });
 
 /** Names only: nobody is shown more. */
-export const SecretNames = Type.Array(Type.String(), { description: "Secret names." });
+export const SecretNames = Type.Array(Type.String(), { description: 'Secret names.' });
 export const namesOf = (secrets: readonly { readonly name: string }[]): string[] =>
   secrets.map(({ name }) => name);
 
@@ -31,17 +31,11 @@ export const namesOf = (secrets: readonly { readonly name: string }[]): string[]
 export function toSecrets(field: Readonly<Record<string, string>> | undefined): Secret[] {
   const given = Object.entries(field ?? {});
   if (given.length > MAX_SECRETS)
-    throw new ApiError(
-      'BAD_REQUEST',
-      `"secrets" has ${given.length} secrets: the limit is ${MAX_SECRETS}`,
-    );
+    throw new ApiError('BAD_REQUEST', `"secrets" has ${given.length} secrets: the limit is ${MAX_SECRETS}`);
   const secrets = given.map(([name, text]) => ({ name: checkName(name), value: decode(name, text) }));
   const bytes = secrets.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes > MAX_SECRETS_BYTES) {
-    throw new ApiError(
-      'TOO_LARGE',
-      `the secrets total ${bytes} bytes: the limit is ${MAX_SECRETS_BYTES}`,
-    );
+    throw new ApiError('TOO_LARGE', `the secrets total ${bytes} bytes: the limit is ${MAX_SECRETS_BYTES}`);
   }
   return secrets.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -57,7 +51,7 @@ export function parseSecrets(text: string): Secret[] {
   if (isValid(SecretsField, field)) return toSecrets(field);
   throw new ApiError(
     'BAD_REQUEST',
-    "the form field \"secrets\" must be JSON: an object that maps names to base64 strings",
+    'the form field "secrets" must be JSON: an object that maps names to base64 strings',
   );
 }
 

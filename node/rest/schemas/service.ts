@@ -11,9 +11,9 @@ import { named } from './fields.ts';
 const Health = named('Health', {
   status: Type.Enum(['ok', 'no_master', 'disk_full', 'removed'], {
     description:
-      "Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master.",
+      'Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master.',
   }),
-  message: nullable(Type.String({ description: "The problem and its remedy, if the status is not ok." })),
+  message: nullable(Type.String({ description: 'The problem and its remedy, if the status is not ok.' })),
   id: Type.String(),
   name: Type.String(),
   version: Type.String(),
@@ -25,8 +25,11 @@ const Health = named('Health', {
   limits: Type.Optional(LimitStatus),
   disk: nullable(
     Type.Object(
-      { free_bytes: Type.Number(), reserve_bytes: Type.Number({ description: "Disk space reserved for the Raft log." }) },
-      { description: "Disk space of the node. Null until it is measured." },
+      {
+        free_bytes: Type.Number(),
+        reserve_bytes: Type.Number({ description: 'Disk space reserved for the Raft log.' }),
+      },
+      { description: 'Disk space of the node. Null until it is measured.' },
     ),
   ),
   uptime_seconds: Type.Number(),
@@ -65,11 +68,18 @@ export const ProbeAnswer = Type.Object(
 
 export const Caller = Type.Object(
   {
-    who: Type.String({ description: "Name of the token, user or node." }),
+    who: Type.String({ description: 'Name of the token, user or node.' }),
     scope: { ...Scope, description: "The caller's permissions." },
-    tenant: nullable({ ...TenantName, description: "The tenant that the caller is restricted to. Null for all tenants." }),
+    tenant: nullable({
+      ...TenantName,
+      description: 'The tenant that the caller is restricted to. Null for all tenants.',
+    }),
   },
-  { title: 'Caller', description: "The authenticated caller.", examples: [{ who: 'ci', scope: 'submit', tenant: null }] },
+  {
+    title: 'Caller',
+    description: 'The authenticated caller.',
+    examples: [{ who: 'ci', scope: 'submit', tenant: null }],
+  },
 );
 export type CallerJson = Static<typeof Caller>;
 
@@ -79,7 +89,7 @@ export const Index = Type.Object(
   { name: Type.String(), version: Type.String(), links: Type.Record(Type.String(), Type.String()) },
   {
     title: 'Index',
-    description: "Links to the main endpoints.",
+    description: 'Links to the main endpoints.',
     examples: [{ name: 'fsched', version: '0.1.0', links: { openapi: '/openapi.json' } }],
   },
 );

@@ -26,7 +26,7 @@ export const TaskIdBody = Type.Object(
 
 export const UploadForm = Type.Object(
   {
-    file: Type.String({ format: 'binary', description: "The program. Its name must not contain a path." }),
+    file: Type.String({ format: 'binary', description: 'The program. Its name must not contain a path.' }),
     name: Type.Optional(
       Type.String({
         minLength: 1,
@@ -36,7 +36,8 @@ export const UploadForm = Type.Object(
     ),
     command: Type.Optional(
       Type.String({
-        description: "Command that POST /submit starts the file with. Default: chosen by its extension or #! line.",
+        description:
+          'Command that POST /submit starts the file with. Default: chosen by its extension or #! line.',
       }),
     ),
     entry: Type.Optional(
@@ -81,16 +82,17 @@ const { id, ...taskProperties } = jsonProperties(shownProperties);
 const Task = named('Task', {
   task_id: id,
   ...taskProperties,
-  entry: nullable(Type.String({ description: "Path of the program in the archive. Null if the task is not an archive." })),
+  entry: nullable(
+    Type.String({ description: 'Path of the program in the archive. Null if the task is not an archive.' }),
+  ),
   environment: VariablesField,
   secrets: SecretNames,
-  warm: Type.Integer({ description: "Pre-warmed processes on each node that recently ran the task." }),
+  warm: Type.Integer({ description: 'Pre-warmed processes on each node that recently ran the task.' }),
   max_running: MostRunning,
   ...NeedsShown,
   ...FunctionFields.properties,
   version: Type.Integer({
-    description:
-      "Version of the function, as used in NAME@VERSION.",
+    description: 'Version of the function, as used in NAME@VERSION.',
   }),
 });
 export type TaskJson = Static<typeof Task>;
@@ -139,7 +141,7 @@ const ProfileBody = named('Profile', {
   points: Type.Array(
     Type.Object({
       ...jsonProperties(points.items.properties),
-      bandwidth_bytes_per_second: nullable(amount({ description: "Memory bandwidth. Null if unknown." })),
+      bandwidth_bytes_per_second: nullable(amount({ description: 'Memory bandwidth. Null if unknown.' })),
       mean_seconds: nullable(amount()),
       spread_seconds: nullable(amount({ description: 'Standard deviation of the samples.' })),
     }),
@@ -210,7 +212,7 @@ export const TaskDetail = Type.Object(
   { ...Task.properties, profiles: Type.Array(ProfileBody), drift: Drift },
   {
     title: 'TaskDetail',
-    description: "The task and its profiles.",
+    description: 'The task and its profiles.',
     examples: [
       {
         ...taskExample,
@@ -259,10 +261,14 @@ export const FunctionParams = Type.Object({
 
 export const LimitsBody = Type.Object(
   { max_running: MostRunning },
-  { title: 'TaskLimits', description: "The concurrency limit. Null removes it.", examples: [{ max_running: 3 }] },
+  {
+    title: 'TaskLimits',
+    description: 'The concurrency limit. Null removes it.',
+    examples: [{ max_running: 3 }],
+  },
 );
 
-export const TaskAnswer = { ...Task, description: "The updated task.", examples: [taskExample] };
+export const TaskAnswer = { ...Task, description: 'The updated task.', examples: [taskExample] };
 
 export const DeleteTaskQuery = Type.Object({
   force: Type.Optional(
@@ -277,11 +283,13 @@ export const DeletedTask = Type.Object(
   {
     task_id: Type.String(),
     name: Type.String(),
-    cancelled_runs: Type.Array(Type.String(), { description: "Ids of the runs that the deletion cancelled." }),
+    cancelled_runs: Type.Array(Type.String(), {
+      description: 'Ids of the runs that the deletion cancelled.',
+    }),
   },
   {
     title: 'DeletedTask',
-    description: "The task was deleted.",
+    description: 'The task was deleted.',
     examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
   },
 );

@@ -33,7 +33,7 @@ export const TenantBody = Type.Object(
   {
     title: 'TenantRequest',
     description:
-      "Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.",
+      'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.',
     examples: [{ weight: 3, limits: { runs: 64, way_seconds_per_day: 500_000 } }],
   },
 );
@@ -44,16 +44,18 @@ const TenantJson = named('Tenant', {
   limits,
   retention: Type.Optional(TenantRetention),
   running: Type.Integer({
-    description: "Runs placed on a node. All usage figures include sub-tenants.",
+    description: 'Runs placed on a node. All usage figures include sub-tenants.',
   }),
-  ways: Type.Integer({ description: "Ways currently allocated to the tenant." }),
+  ways: Type.Integer({ description: 'Ways currently allocated to the tenant.' }),
   queued: Type.Integer(),
   stored_bytes: Type.Integer({ description: "Bytes of the tenant's stored files." }),
-  ended_runs: Type.Integer({ description: "Total number of finished runs." }),
+  ended_runs: Type.Integer({ description: 'Total number of finished runs.' }),
   calls: Type.Optional(Type.Integer({ description: 'Direct invocations. Absent before the first.' })),
   call_seconds: Type.Optional(Type.Number({ description: 'Handler time of direct invocations.' })),
-  way_seconds: Type.Number({ description: "Total cache usage, in ways times seconds." }),
-  way_seconds_today: Type.Number({ description: "Way-seconds used today (UTC), including current allocations." }),
+  way_seconds: Type.Number({ description: 'Total cache usage, in ways times seconds.' }),
+  way_seconds_today: Type.Number({
+    description: 'Way-seconds used today (UTC), including current allocations.',
+  }),
 });
 export type TenantJson = Static<typeof TenantJson>;
 
@@ -75,7 +77,7 @@ export const TenantList = Type.Object(
   { tenants: Type.Array(TenantJson) },
   {
     title: 'TenantList',
-    description: "Tenants, sorted by name. `default` always exists.",
+    description: 'Tenants, sorted by name. `default` always exists.',
     examples: [{ tenants: [example] }],
   },
 );

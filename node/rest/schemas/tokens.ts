@@ -26,31 +26,31 @@ export const DEFAULT_TTL = { api: 90 * DAY, join: DAY } as const;
 const { id, scope, createdAtMs, createdBy, expiresAtMs, revokedAtMs } = ApiToken.properties;
 const { role, uses, used } = JoinToken.properties;
 const Kind = Type.Enum(['api', 'join'], {
-  description: "Token kind. api: authenticates API requests. join: admits nodes to the cluster.",
+  description: 'Token kind. api: authenticates API requests. join: admits nodes to the cluster.',
 });
 
 export const TokenBody = Type.Object(
   {
     kind: Kind,
-    name: Type.Optional(name(64, { description: "Display name of the token." })),
-    scope: Type.Optional({ ...Scope, description: "Permissions of an API token. Default: submit." }),
+    name: Type.Optional(name(64, { description: 'Display name of the token.' })),
+    scope: Type.Optional({ ...Scope, description: 'Permissions of an API token. Default: submit.' }),
     tenant: Type.Optional({
       ...TenantName,
-      description: "The tenant that an API token is restricted to. Default: all tenants.",
+      description: 'The tenant that an API token is restricted to. Default: all tenants.',
     }),
     aws: Type.Optional(
-      Type.Boolean({ description: "For an API token: also issue an access key for AWS Lambda clients." }),
+      Type.Boolean({ description: 'For an API token: also issue an access key for AWS Lambda clients.' }),
     ),
     role: Type.Optional({
       ...MemberRole,
-      description: "Role of nodes that use a join token. Default: voter.",
+      description: 'Role of nodes that use a join token. Default: voter.',
     }),
     uses: Type.Optional(
       nullable(
         Type.Integer({
           minimum: 1,
           maximum: 1_000_000,
-          description: "Number of nodes that a join token admits; null for unlimited. Default: 1.",
+          description: 'Number of nodes that a join token admits; null for unlimited. Default: 1.',
         }),
       ),
     ),
@@ -85,7 +85,9 @@ export type TokenJson = Static<typeof Token>;
 
 const Made = named('NewToken', {
   ...Token.properties,
-  token: Type.String({ description: "The token's secret value. It is returned only once and cannot be recovered." }),
+  token: Type.String({
+    description: "The token's secret value. It is returned only once and cannot be recovered.",
+  }),
   aws_access_key_id: Type.Optional(
     Type.String({ description: 'Present if the token was created with `aws`.' }),
   ),
@@ -111,17 +113,21 @@ const example: TokenJson = {
   revoked_at: null,
 };
 
-export const TokenAnswer = { ...Token, description: "The token, without its secret value.", examples: [example] };
+export const TokenAnswer = {
+  ...Token,
+  description: 'The token, without its secret value.',
+  examples: [example],
+};
 export const MadeAnswer = {
   ...Made,
-  description: "The new token. Its secret value is returned only once.",
+  description: 'The new token. Its secret value is returned only once.',
   examples: [{ ...example, token: `fsa_${'0'.repeat(64)}` }],
 };
 export const TokenList = Type.Object(
   { tokens: Type.Array(Token) },
   {
     title: 'TokenList',
-    description: "Tokens, newest first, without their secret values.",
+    description: 'Tokens, newest first, without their secret values.',
     examples: [{ tokens: [example] }],
   },
 );
@@ -167,7 +173,7 @@ export const AuditTrail = Type.Object(
   { entries: Type.Array(jsonOf(AuditEntry)), ...pageProperties },
   {
     title: 'AuditTrail',
-    description: "Audit log entries, newest first.",
+    description: 'Audit log entries, newest first.',
     examples: [
       {
         entries: [

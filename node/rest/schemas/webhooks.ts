@@ -22,8 +22,8 @@ export const WebhookBody = Type.Object(
     function_name: Type.Optional(functionName),
     secret: Type.String({
       pattern: '^(whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$',
-      description: "Signing secret: 24 to 64 bytes in base64. It is never returned.",
-      'x-expected': "24 to 64 bytes in base64, such as the output of \"openssl rand -base64 32\"",
+      description: 'Signing secret: 24 to 64 bytes in base64. It is never returned.',
+      'x-expected': '24 to 64 bytes in base64, such as the output of "openssl rand -base64 32"',
     }),
   },
   {
@@ -37,18 +37,19 @@ export const WebhookParams = Type.Object({ name: WebhookName });
 const { id: _, secrets: __, tenant: _tenant, ...told } = Webhook.properties;
 const WebhookObject = named('Webhook', {
   ...jsonProperties(told),
-  tenant: nullable({ ...TenantName, description: "The tenant whose runs the webhook receives. Null for all tenants." }),
-  pending: Type.Integer({ description: "Finished runs that await delivery." }),
-  last_sent_at: nullable({ ...Timestamp, description: "Time of the last successful delivery." }),
+  tenant: nullable({
+    ...TenantName,
+    description: 'The tenant whose runs the webhook receives. Null for all tenants.',
+  }),
+  pending: Type.Integer({ description: 'Finished runs that await delivery.' }),
+  last_sent_at: nullable({ ...Timestamp, description: 'Time of the last successful delivery.' }),
   last_given_up: nullable(
     Type.Object(
       { run_id: Type.String(), at: Timestamp, reason: Type.String() },
-      { description: "The last run whose delivery was abandoned." },
+      { description: 'The last run whose delivery was abandoned.' },
     ),
   ),
-  trouble: nullable(
-    Type.String({ description: "Why the latest delivery failed. It will be retried." }),
-  ),
+  trouble: nullable(Type.String({ description: 'Why the latest delivery failed. It will be retried.' })),
 });
 export type WebhookJson = Static<typeof WebhookObject>;
 
@@ -61,13 +62,13 @@ const example: WebhookJson = {
   pending: 1,
   last_sent_at: '2025-01-31T12:10:00.000Z',
   last_given_up: null,
-  trouble: "HTTP 500",
+  trouble: 'HTTP 500',
 };
 
 export const WebhookAnswer = { ...WebhookObject, description: 'The webhook.', examples: [example] };
 export const WebhookList = Type.Object(
   { webhooks: Type.Array(WebhookObject) },
-  { title: 'WebhookList', description: "Schedules, oldest first.", examples: [{ webhooks: [example] }] },
+  { title: 'WebhookList', description: 'Schedules, oldest first.', examples: [{ webhooks: [example] }] },
 );
 
 export function presentWebhook({ webhook, pending, trouble, ...state }: WebhookView): WebhookJson {

@@ -12,7 +12,7 @@ const takesRuns: Accepts = (domain) => domain.takesRuns !== false;
 export const drain: Filter = {
   kind: 'static',
   code: 'drained',
-  text: 'took no runs',
+  text: 'accepted no runs',
   create: () => ({ prepare: () => takesRuns }),
 };
 
@@ -49,7 +49,7 @@ export const freeWays: Filter = {
 export const starvation: Filter = {
   kind: 'gate',
   code: 'starvation',
-  text: 'kept room for a run that had waited long',
+  text: 'was reserved for a run that had waited long',
   create: () => ({
     prepare: (_demand, kept) => (kept.size === 0 ? null : (domain) => !kept.has(keyOf(domain))),
   }),

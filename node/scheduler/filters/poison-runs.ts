@@ -73,10 +73,10 @@ export class PoisonRunDetector {
     this.#placed.delete(id);
     if (!this.#waiting.has(id)) this.#waiting.set(id, this.#deps.clock.monotonicMs());
     if (this.#sparesVoters(id) && !this.#deps.hasOther(run, new Set([...deaths, ...this.#voters()])))
-      return 'its node died soon after it had started there, and the majority hangs on each of the others';
+      return 'its node died soon after it started, and losing any other node would break the quorum';
     if (deaths.length < SEVERAL) return null;
     if (this.#tried !== null && this.#tried !== id && !this.#isSettled(this.#tried))
-      return `several nodes died with it and others, which are tried one after the other: run ${this.#tried} comes first`;
+      return `several nodes died while running it and others, so they are retried one at a time: run ${this.#tried} comes first`;
     this.#tried = id;
     return null;
   }
@@ -133,6 +133,6 @@ function hangsOnEach({ id, configuration, progress }: ConsensusStatus): boolean 
 export const poisonRuns: Filter = {
   kind: 'soft',
   code: 'poison-run',
-  text: 'had to be spared, since a node died with it',
+  text: 'was avoided, because the run may crash nodes',
   create: ({ poison }) => (poison ? { prepare: (demand) => excluding(poison.keptFrom(demand)) } : null),
 };

@@ -56,7 +56,7 @@ export class EventLoopMonitor {
   get trouble(): string | null {
     const last = this.#late.at(-1);
     if (last === undefined || this.#deps.clock.monotonicMs() - last > TELL_MS) return null;
-    return `it does more than it can: its event loop was held up for ${Math.round(this.#worstMs)} ms, and late heartbeats cost a master its place`;
+    return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
   }
 
   #look(): void {
@@ -69,7 +69,7 @@ export class EventLoopMonitor {
     this.#late = [...this.#late.filter((at) => now - at < PERIODS * PERIOD_MS), now];
     if (now - this.#toldAtMs >= TELL_MS) {
       this.#toldAtMs = now;
-      logger.warn({ ms: Math.round(lagMs) }, 'the event loop was held up');
+      logger.warn({ ms: Math.round(lagMs) }, 'the event loop was blocked');
     }
     if (this.#late.length < LATE_PERIODS || now - this.#handedOverAtMs < STAY_MS) return;
     if (handOver()) this.#handedOverAtMs = now;

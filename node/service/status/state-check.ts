@@ -65,7 +65,7 @@ export class StateCheck {
     const theirs = this.#deps.heard()?.checksum;
     const own = this.#own.find(({ number }) => number === theirs?.number);
     if (theirs === undefined || own === undefined || own.sha256 === theirs.sha256) return null;
-    return "its tables are not the master's, so one of both has a fault in its memory or on its disk: examine them; if only this one says so remove it, remove its data directory, and let it join anew";
+    return "its replicated state differs from the master's, so one of them has a memory or disk fault: examine both; if only this node reports it, remove the node and its data directory, and rejoin";
   }
 
   #due(): number {

@@ -64,7 +64,7 @@ export class KeySync {
   get trouble(): string | null {
     const missing = this.#missing();
     if (missing.length === 0 || this.#failures < 3) return null;
-    return `it lacks the key that secrets are sealed under, and no member gives it (${missing.join(', ')}): start the members that are down, or hand the secrets in again`;
+    return `it lacks the key that secrets are sealed under, and no member provides it (${missing.join(', ')}): start the members that are down, or submit the secrets again`;
   }
 
   /** The master's order. */
@@ -143,7 +143,7 @@ export class KeySync {
       logger.info({ key: id, from: member.id }, 'cluster key received');
       return;
     }
-    if (this.#failures === 0) logger.warn({ key: id }, 'no member gives the cluster key');
+    if (this.#failures === 0) logger.warn({ key: id }, 'no member provides the cluster key');
   }
 }
 

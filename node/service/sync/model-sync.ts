@@ -114,7 +114,7 @@ export class ModelSync {
       const model = tables.models.version(version);
       if (!model) return fail('it is no longer known');
       const weights = await this.#weights(model);
-      if (!weights) return fail('no member gave its file');
+      if (!weights) return fail('no member provided its file');
       const loaded = outcomeOf(host.load(version, weights), host, version);
       if (!loaded.ok) await this.#deps.shelf.verify(model.sha256);
       return loaded;

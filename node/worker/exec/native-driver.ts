@@ -140,10 +140,10 @@ export async function enterPartition(
 const WHAT: Readonly<Record<Exclude<Refusal['step'], 'killed'>, string>> = {
   directory: 'its directory could not be filled',
   fork: 'no process could be made for it',
-  group: 'it could not be put into its control group',
+  group: 'it could not be put into its cgroup',
   namespaces: 'it could not be given namespaces',
   view: 'its sandbox could not be built',
-  cpus: 'it could not be kept to the CPUs of its domain',
+  cpus: 'it could not be pinned to the CPUs of its domain',
   limits: 'its limits could not be set',
   user: 'it could not become its user',
   exec: 'it could not be executed',

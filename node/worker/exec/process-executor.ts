@@ -224,7 +224,7 @@ export class ProcessExecutor implements Executor {
       const lent = await isolator.lendUser(workDirectoryOf(isolator.root, runId, attempt));
       return lent === null ? fail('all users of --run-uids are in use on this node') : succeed(lent);
     } catch (error) {
-      return fail(`no user can be had: ${error instanceof Error ? error.message : String(error)}`);
+      return fail(`no user id is available: ${error instanceof Error ? error.message : String(error)}`);
     }
   }
 
@@ -289,7 +289,7 @@ export class ProcessExecutor implements Executor {
       left,
       async (marks) => {
         const { runId, attempt } = marks;
-        logger.info({ runId, attempt }, 'run left by a crash is swept');
+        logger.info({ runId, attempt }, 'cleaned up a run left by a crash');
         await killAttempt(marks, this.#deps);
       },
       { concurrency: SWEEPS_AT_A_TIME },

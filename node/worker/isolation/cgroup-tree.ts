@@ -56,7 +56,7 @@ export class CgroupTree {
     const missing = required.filter((name) => !available.includes(name));
     if (missing.length > 0) {
       return fail(
-        `the control group of the node (${own}) has no ${missing.join(' and no ')} controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
+        `the cgroup of the node (${own}) has no ${missing.join(' and no ')} controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
       );
     }
     const controllers = [...required, ...OPTIONAL.filter((name) => available.includes(name))];
@@ -172,12 +172,12 @@ function readWords(path: string): string[] {
 function explain(error: unknown, own: string): string {
   const code = codeOf(error);
   if (code === 'EACCES' || code === 'EPERM' || code === 'EROFS') {
-    return `the control group of the node (${own}) was not delegated to it: start it as a service with Delegate=yes`;
+    return `the cgroup of the node (${own}) was not delegated to it: start it as a service with Delegate=yes`;
   }
   if (code === 'EBUSY') {
-    return `the control group of the node (${own}) holds other processes: start it as a service with Delegate=yes`;
+    return `the cgroup of the node (${own}) holds other processes: start it as a service with Delegate=yes`;
   }
-  return `control groups can't be made in ${own}: ${error instanceof Error ? error.message : String(error)}`;
+  return `cgroups can't be created in ${own}: ${error instanceof Error ? error.message : String(error)}`;
 }
 
 function codeOf(error: unknown): string | undefined {

@@ -6,7 +6,7 @@ const NO_CPU_LIMIT = '--cpus and --cpu-limit do not limit CPU time';
 export function statusWithCgroups(hasCpuController: boolean): LimitStatus {
   const status = { memory: 'cgroup', cpus: 'cgroup', processes: 'cgroup' } as const;
   if (hasCpuController) return status;
-  const warning = `${NO_CPU_LIMIT}: the node's control group has no cpu controller; set Delegate=yes on its service, and on user@.service if it is a user service`;
+  const warning = `${NO_CPU_LIMIT}: the node's cgroup has no cpu controller; set Delegate=yes on its service, and on user@.service if it is a user service`;
   return { ...status, cpus: 'none', warning };
 }
 
@@ -21,6 +21,6 @@ export function statusWithoutCgroups(
     memory: 'sampled',
     cpus: 'none',
     processes: hasRlimits && !runsAsRoot ? 'prlimit' : 'none',
-    warning: `runs are not limited by control groups (${gaps.join('; ')}): ${reason}`,
+    warning: `runs are not limited by cgroups (${gaps.join('; ')}): ${reason}`,
   };
 }

@@ -156,9 +156,9 @@ async function openSandboxed(trial: Trial): Promise<Isolator | null> {
   const why =
     refused === null
       ? without
-      : `a program that the launcher put into one ended before it began: ${refused}; ${without}`;
+      : `a test program failed to start in the launcher's sandbox: ${refused}; ${without}`;
   if (options.sandbox === 'on') {
-    const message = `--sandbox on: ${why}; mend that, or say --sandbox auto or off.`;
+    const message = `--sandbox on: ${why}; fix that, or use --sandbox auto or off.`;
     throw new IsolationError('SANDBOX', message, { cause: refused });
   }
   notes.push(`programs run without a sandbox: ${why}`);
@@ -176,7 +176,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   const user = identity.kind === 'own' ? formatUidRange(identity.range) : `"${identity.user.name}"`;
   throw new IsolationError(
     'WORK_DIRECTORY',
-    `programs can't be run as ${user} in ${root}: install setpriv (util-linux), name a directory that others reach with --work-dir, or say --run-as root`,
+    `programs can't be run as ${user} in ${root}: install setpriv (util-linux), name a directory that others reach with --work-dir, or use --run-as root`,
   );
 }
 
@@ -303,7 +303,7 @@ async function makeRoot(directory: string, mode: number): Promise<string> {
     const found = await (mode === 0o700 ? stat(directory) : lstat(directory)).catch(() => null);
     if (found === null) throw error;
     if (!found.isDirectory() || found.uid !== process.geteuid?.()) {
-      const message = `${directory} is no directory of this node's user: remove it, or name another with --work-dir`;
+      const message = `${directory} is not a directory owned by this node's user: remove it, or name another with --work-dir`;
       throw new IsolationError('WORK_DIRECTORY', message);
     }
   }

@@ -51,7 +51,7 @@ export function warningOf(identity: Identity, sandboxed: boolean): string | null
   const { name, uid } = identity.user;
   if (identity.kind === 'other') {
     const deeds = sandboxed ? '' : ', and can read, write and kill each other';
-    return `runs are not kept apart: all of them are ${name}'s${deeds}; leave --run-as out`;
+    return `runs are not isolated from each other: all run as ${name}${deeds}; leave --run-as out`;
   }
   if (sandboxed) return null;
   const rights =

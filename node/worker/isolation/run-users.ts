@@ -56,7 +56,7 @@ export async function recoverClaims(
     // Whether its runs had a sandbox isn't known.
     return await claims.recover((orphans) => sweep(orphans, true));
   } catch (err) {
-    logger.warn({ err }, 'users of runs that a dead daemon left can not be swept');
+    logger.warn({ err }, 'user ids left by a crashed daemon could not be cleaned up');
     return null;
   }
 }
@@ -94,8 +94,8 @@ export class OwnUsers implements RunUsers {
     const [first] = [...this.#stuck.values(), ...this.#orphans];
     if (first === undefined) return null;
     const count = this.#stuck.size + this.#orphans.length;
-    const what = count === 1 ? 'the user of a run that is over' : `${count} users of runs that are over`;
-    return `${what} can't be given to others, such as ${first.uid}, for what is left of it: its log says why, and the node tries again`;
+    const what = count === 1 ? 'the user id of a finished run' : `${count} user ids of finished runs`;
+    return `${what} can't be reused, such as ${first.uid}, because processes or files remain: the log says why, and the node retries`;
   }
 
   async lend(directory: string): Promise<LentUser | null> {
@@ -179,7 +179,7 @@ export class OwnUsers implements RunUsers {
         return;
       }
     } catch (err) {
-      this.#deps.logger.warn({ err, ...orphan }, 'user of a run can not be given back');
+      this.#deps.logger.warn({ err, ...orphan }, 'user id of a run could not be released');
     }
     if (!this.#stuck.has(uid)) {
       this.#failures = 0;

@@ -82,7 +82,8 @@ export class SharedPlaces {
     this.#asked.clear();
     this.#next = null;
     const owners = await this.#findOwners(await this.#present(), uids);
-    if (owners === null) throw new Error(`it can't be told what runs left in ${this.#places.join(', ')}`);
+    if (owners === null)
+      throw new Error(`files that runs left in ${this.#places.join(', ')} can't be listed`);
     return owners;
   }
 

@@ -53,10 +53,11 @@ export function userSweep(dependencies: { readonly clock: Clock; readonly logger
     if (!shared || homeless.length === 0) return homeless;
     try {
       const stuck = await places.remove(homeless.map(({ uid }) => ({ uid, gid: uid })));
-      if (stuck.size > 0) logger.warn({ uids: [...stuck] }, 'files of runs stay where everybody may write');
+      if (stuck.size > 0)
+        logger.warn({ uids: [...stuck] }, 'files of runs remain in world-writable directories');
       return homeless.filter(({ uid }) => !stuck.has(uid));
     } catch (err) {
-      logger.warn({ err }, 'files of runs that everybody may write can not be removed');
+      logger.warn({ err }, 'world-writable files of runs could not be removed');
       return [];
     }
   };

@@ -162,7 +162,7 @@ class CachegrindInstrument implements Instrument {
       processes: censusOf(this.#summaries),
     };
     // The program may have written into valgrind's files.
-    if (!isValid(Measurement, measurement)) return fail('its counts make no sense');
+    if (!isValid(Measurement, measurement)) return fail('its counts are invalid');
     return succeed(measurement);
   }
 }

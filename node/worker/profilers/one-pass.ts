@@ -113,7 +113,7 @@ export class OnePassInstrument implements Instrument {
       ...(hierarchy && { reuse }),
       ...(warmCalls && calls > 0 && { calls }),
     };
-    return isValid(Measurement, measurement) ? succeed(measurement) : fail('its counts make no sense');
+    return isValid(Measurement, measurement) ? succeed(measurement) : fail('its counts are invalid');
   }
 
   /** For a cluster whose feature level has no cache hierarchies. */

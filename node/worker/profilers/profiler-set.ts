@@ -40,7 +40,7 @@ export class ProfilerSet {
     const profiler = this.#usable.find(({ name }) => name === measure.profiler);
     if (profiler !== undefined) return succeed(profiler.instrument(measure));
     return fail(
-      `this node can't measure by ${measure.profiler}: ${this.#missing.get(measure.profiler) ?? 'it does not know it'}`,
+      `this node can't measure with ${measure.profiler}: ${this.#missing.get(measure.profiler) ?? 'the profiler is unknown'}`,
     );
   }
 }
@@ -64,6 +64,6 @@ export const resctrlProfiler = (options: { readonly enforces: () => boolean }): 
   available: async () =>
     options.enforces()
       ? succeed(undefined)
-      : fail('this node does not hold cache partitions: it needs a CPU with cache allocation and resctrl'),
+      : fail('this node does not enforce cache partitions: it needs a CPU with cache allocation and resctrl'),
   instrument: ({ warmCalls }) => (warmCalls ? callStopwatch() : stopwatch),
 });

@@ -127,7 +127,7 @@ export class DiskWatch {
   get trouble(): string | null {
     const unknown = [...this.#entries].filter(({ isUnknown }) => isUnknown).length;
     if (unknown === 0) return this.#shared.trouble;
-    return `what ${unknown} runs keep on disk can't be counted, since find can't be started: see whether processes, descriptors or memory have run out`;
+    return `the disk usage of ${unknown} runs can't be counted, since find can't be started: check whether processes, descriptors or memory have run out`;
   }
 
   /** Until it is cancelled, when nothing of the run is left. */
@@ -161,7 +161,7 @@ export class DiskWatch {
   look(): Promise<void> {
     this.#looking ??= this.#look()
       .catch((error: unknown) => {
-        this.#deps.logger.warn({ err: error }, 'the disk of runs could not be looked at');
+        this.#deps.logger.warn({ err: error }, 'the disk of runs could not be checked');
       })
       .finally(() => {
         this.#looking = null;
@@ -220,7 +220,7 @@ export class DiskWatch {
         if (entry !== undefined) this.#judge(entry, usage);
       });
     } catch (error) {
-      this.#deps.logger.warn({ err: error }, 'what runs keep on disk could not be counted');
+      this.#deps.logger.warn({ err: error }, 'disk usage of runs could not be counted');
     } finally {
       // Those that weren't come to; others may be in a later count by now.
       for (const entry of entries.values())
@@ -270,11 +270,11 @@ export class DiskWatch {
     const maxFiles = this.#limits.files && this.#limits.files + (allowance?.files ?? 0);
     const least = isWhole ? '' : 'at least ';
     if (maxBytes !== null && bytes > maxBytes)
-      return `the run kept more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is what a run may on this node; let it write less, or raise --disk-limit`;
+      return `the run kept more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is the limit on this node; let it write less, or raise --disk-limit`;
     if (maxFiles !== null && files > maxFiles)
-      return `the run kept more than ${maxFiles} files (${least}${files}), which is what a run may on this node; let it make fewer, or raise --file-limit`;
+      return `the run kept more than ${maxFiles} files (${least}${files}), which is the limit on this node; let it make fewer, or raise --file-limit`;
     if (cuts >= CUTS && (maxBytes !== null || maxFiles !== null))
-      return `what the run kept on disk could not be counted in time (at least ${mebibytes(bytes)} in ${files} files); let it make fewer files and directories, and hold fewer deleted ones open or mapped`;
+      return `the run's disk usage could not be counted in time (at least ${mebibytes(bytes)} in ${files} files); let it make fewer files and directories, and hold fewer deleted ones open or mapped`;
     return null;
   }
 
@@ -294,7 +294,7 @@ export class DiskWatch {
       const kept = mebibytes(largest.usage.bytes);
       this.#end(
         largest,
-        `the run was ended because the disk of its node was nearly full: of the runs that still wrote it kept the most there, ${kept}; let it write less, or make room on the node`,
+        `the run was ended because the disk of its node was nearly full: it used the most of all runs that were still writing, ${kept}; let it write less, or free disk space on the node`,
       );
     } else if (this.#fillsOn(this.#low)) this.#endUnseen(going, now);
   }
@@ -318,11 +318,11 @@ export class DiskWatch {
     if (chosen === undefined) return;
     this.#deps.logger.warn(
       { run: chosen.name, runs: going.length },
-      'the disk fills on though no run is seen to grow: one after the other is ended, the youngest first',
+      'the disk keeps filling although no run is seen to write: runs are stopped one at a time, newest first',
     );
     this.#end(
       chosen,
-      'the run was ended because the disk of its node was nearly full and filled on, though no run was seen to write: the youngest goes first; submit it again, or make room on the node',
+      'the run was ended because the disk of its node was nearly full and kept filling, although no run was seen to write: the newest run is stopped first; submit it again, or free disk space on the node',
     );
   }
 
@@ -330,7 +330,7 @@ export class DiskWatch {
     entry.endedAtMs = this.#deps.clock.monotonicMs();
     if (this.#low !== null) this.#low = { ...this.#low, since: this.#low.now };
     const { name, usage } = entry;
-    this.#deps.logger.warn({ run: name, ...usage }, 'run ended for what it keeps on disk');
+    this.#deps.logger.warn({ run: name, ...usage }, 'run stopped for its disk usage');
     entry.run.end(why);
   }
 }

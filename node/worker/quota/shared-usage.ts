@@ -73,7 +73,7 @@ export class SharedCensus {
   get trouble(): string | null {
     const large = this.#places.filter(({ isLarge }) => isLarge);
     if (large.length === 0) return null;
-    return `what runs keep in ${large.map(({ path }) => path).join(', ')} is not counted to its end, since too much lies there: remove some of it, or give runs a sandbox (bubblewrap)`;
+    return `disk usage of runs in ${large.map(({ path }) => path).join(', ')} is only partly counted, because there are too many files: remove some, or enable the sandbox`;
   }
 
   /** Looks whether any place is to be counted; the counts themselves aren't waited for. */

@@ -35,7 +35,7 @@ const WARM_UP_MS = 30_000;
 const REST_MS = 60_000;
 const LOOK_MS = 10_000;
 const LONG_AGO = Number.NEGATIVE_INFINITY;
-const YIELDED = Symbol('a run needs what it holds');
+const YIELDED = Symbol('a run needs its resources');
 
 interface Standing {
   readonly process: NativeProcess;
@@ -149,7 +149,7 @@ export class WarmPool {
     } else if (!this.#isStopped && end.signal.reason !== YIELDED) {
       shelf.restsUntilMs = clock.monotonicMs() + REST_MS;
       const { taskId, command } = order;
-      logger.warn({ taskId, command }, 'no process could be made ready for a task: its runs start cold');
+      logger.warn({ taskId, command }, 'no process could be pre-warmed for a task: its runs start cold');
       end.abort();
     }
     await process?.ended;

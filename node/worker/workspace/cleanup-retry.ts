@@ -38,8 +38,7 @@ export class CleanupRetry {
     const [first] = this.#left.keys();
     if (first === undefined) return null;
     const count = this.#left.size;
-    const what =
-      count === 1 ? 'a directory of a run that is over' : `${count} directories of runs that are over`;
+    const what = count === 1 ? 'a directory of a finished run' : `${count} directories of finished runs`;
     return `${what} can't be removed, such as ${first}: its log says why, and the node tries again`;
   }
 

@@ -113,10 +113,7 @@ describe('launcher', () => {
       await using installed = await Installed.create(carried, { version });
       const { stdout, stderr, code } = await installed.run([]);
       assert.equal(stdout, '');
-      assert.match(
-        stderr,
-        /^fsched: .*Node 20\.1\.0.*install Node 24.*\.\n$/,
-      );
+      assert.match(stderr, /^fsched: .*Node 20\.1\.0.*install Node 24.*\.\n$/);
       assert.equal(code, 70);
     });
   }

@@ -117,8 +117,11 @@ describe('tables', () => {
       const { stdout } = await fsched(['runs', 'run123'], { 'GET /runs/run123': [200, answer] });
       return /^raced +(.*)$/m.exec(stdout.replaceAll(/\n +/g, ' '))?.[1] ?? '';
     };
-    const why = " instead of the expected 20.0 s, so a speculative attempt started on beta: it";
-    assert.equal(await tell({ state: 'cancelled' }), `the run took 61.0 s${why} was cancelled as no longer needed`);
+    const why = ' instead of the expected 20.0 s, so a speculative attempt started on beta: it';
+    assert.equal(
+      await tell({ state: 'cancelled' }),
+      `the run took 61.0 s${why} was cancelled as no longer needed`,
+    );
     assert.equal(await tell({ state: 'failed' }), `the run took 61.0 s${why} failed (fsched runs s1)`);
     const won = await tell({ state: 'succeeded', beaten_node: 'alpha' });
     assert.equal(won, `the run took 61.0 s on alpha${why} succeeded first`);

@@ -17,6 +17,6 @@ test('a log on a full disk loses lines, tells how many, and goes on whole', () =
   for (const line of ['{"d":4}\n', '{"e":5}\n']) stream.write(line);
   assert.equal(
     written,
-    "{\"a\":1}\n{\"b\"\n{\"level\":40,\"lost\":2,\"msg\":\"log lines were dropped\"}\n{\"d\":4}\n{\"e\":5}\n",
+    '{"a":1}\n{"b"\n{"level":40,"lost":2,"msg":"log lines were dropped"}\n{"d":4}\n{"e":5}\n',
   );
 });

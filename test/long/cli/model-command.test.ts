@@ -47,10 +47,7 @@ describe('model', () => {
     assert.match(stdout, /● measured {3}━ expected {3}░ 5 to 95 % {3}│ chosen {3}╌ allowed/);
     assert.match(stdout, /^ways +3 of 4 × 1 MiB \(2 needed\)$/m);
     assert.match(stdout, /^known +2 points at 1000 by cachegrind; 1 point at 1000 by runs in held\n +ways$/m);
-    assert.match(
-      stdout,
-      /^miss cost +0\.3 times\D+12 runs\D+91 %/m,
-    );
+    assert.match(stdout, /^miss cost +0\.3 times\D+12 runs\D+91 %/m);
     assert.equal(
       seen.at(-1)?.request,
       `GET /predictor/explain?task_id=${task.task_id}&input_size=1000&max_slowdown=1.2`,

@@ -73,7 +73,7 @@ describe('progress', () => {
     }) satisfies Run;
 
   test('begins with the program by itself', () => {
-    assert.deepEqual(describeProgress([]), ["running the program once without profiling …"]);
+    assert.deepEqual(describeProgress([]), ['running the program once without profiling …']);
     assert.deepEqual(describeProgress([{ ...run, purpose: 'benchmark' }]), describeProgress([]));
   });
 

@@ -53,10 +53,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     await writeFile(script, 'true\n');
     const environment = { PATH: place, HOME: home };
     const { exitCode, stderr } = await bundle.run(['profile', '/bin/sh', script, '1'], environment);
-    assert.deepEqual(
-      [exitCode, stderr.replace(/^fsched: cannot detect .*--llc-geometry\n/, '')],
-      [0, ''],
-    );
+    assert.deepEqual([exitCode, stderr.replace(/^fsched: cannot detect .*--llc-geometry\n/, '')], [0, '']);
   });
 
   test('SIGILL gets an explanation and no report, also when a shell hides it', async () => {

@@ -36,10 +36,7 @@ describe('Ctrl-C while a run is waited for', () => {
     } as const;
     const { exitCode, stderr } = await interrupted(['run', 'sort', '1000'], answers, asked);
     assert.equal(exitCode, 130);
-    assert.match(
-      stderr,
-      /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/,
-    );
+    assert.match(stderr, /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/);
   });
 
   test('does not guess between two, and does not wait for a node that is silent', async () => {

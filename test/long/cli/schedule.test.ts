@@ -83,5 +83,5 @@ test('one is paused, resumed and deleted by its name', async () => {
   assert.deepEqual(await told('pause'), ['schedule nightly-report is paused', '{"paused":true}']);
   const next = 'schedule nightly-report is next due at 2025-02-01 01:30';
   assert.deepEqual(await told('resume'), [next, '{"paused":false}']);
-  assert.deepEqual(await told('delete'), ["schedule nightly-report deleted", '']);
+  assert.deepEqual(await told('delete'), ['schedule nightly-report deleted', '']);
 });

@@ -184,11 +184,11 @@ describe('fsched top', () => {
       });
       await eventually('the first picture', () => shown.includes('q quit'));
       terminal.stdin.write('\r');
-      await eventually('the run', () => shown.includes("prediction"));
+      await eventually('the run', () => shown.includes('prediction'));
       terminal.stdin.write('\u001b');
       await eventually(
         'the list again',
-        () => shown.lastIndexOf('FUNCTION') > shown.lastIndexOf("prediction"),
+        () => shown.lastIndexOf('FUNCTION') > shown.lastIndexOf('prediction'),
       );
       if (keys !== null) terminal.stdin.write(keys);
       else process.kill(Number(/pid=(\d+)/.exec(shown)?.[1]), 'SIGTERM');

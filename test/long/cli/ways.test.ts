@@ -52,7 +52,7 @@ describe('drawing of ways', () => {
     assert.deepEqual(draw(node('alpha', [domain(12, 3, runs, masks)])), [
       'alpha                  LLC 0   [RRSBBB··AA·#] 3/12 free × 1 MiB',
       '                                ^^^',
-      "R reserve   S shared pool   # other programs   ^ shared with I/O   · free",
+      'R reserve   S shared pool   # other programs   ^ shared with I/O   · free',
       'A first: 2 ways, 1.5 MiB filled',
       'B second: 3 ways, 0 B filled',
       'S third: in the shared pool (1 way), 4 KiB filled',
@@ -74,14 +74,17 @@ describe('drawing of ways', () => {
       'R reserve   · free',
       'A a: 2 ways counted'.replace('A', 'a'),
       'b b: 1 way counted',
-      "alpha: no cache allocation, ways are only accounted",
+      'alpha: no cache allocation, ways are only accounted',
     ]);
   });
 
   test('says that an emulator holds nothing', () => {
     const masks = { reserve: 0x8, foreign: 0, io: 0, pool: 0 };
     const lines = draw(node('alpha', [domain(4, 3, [], masks)], { enforcement: 'emulated' }));
-    assert.deepEqual(lines.slice(1), ['R reserve   · free   no runs', "alpha: emulated, so ways are not enforced"]);
+    assert.deepEqual(lines.slice(1), [
+      'R reserve   · free   no runs',
+      'alpha: emulated, so ways are not enforced',
+    ]);
   });
 
   test('draws what nothing holds by its counts', () => {

@@ -29,7 +29,7 @@ test('a webhook is made with the secret of a file, which is not shown', async ()
   await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n');
   const add = ['add', 'ci', webhook.url, '--function', 'sort', '--secret-file'];
   const { stdout, stderr, seen } = await fsched([...add, file], { 'POST /webhooks': [201, webhook] });
-  assert.equal(stdout, "webhook ci created\n", stderr);
+  assert.equal(stdout, 'webhook ci created\n', stderr);
   assert.deepEqual(JSON.parse(seen[0]?.body ?? ''), {
     name: 'ci',
     url: webhook.url,
@@ -55,7 +55,7 @@ test('the list fits 80 columns, and says below what was not taken', async () => 
 
 test('one is deleted by its name', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'DELETE /webhooks/ci': [200, webhook] };
-  assert.equal((await fsched(['delete', 'ci'], answers)).stdout, "webhook ci deleted\n");
+  assert.equal((await fsched(['delete', 'ci'], answers)).stdout, 'webhook ci deleted\n');
   assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);
 });
 

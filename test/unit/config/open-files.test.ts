@@ -22,7 +22,7 @@ test('a token file that others can read is warned of, with what to do', async ()
     await warnIfOpen(file, 'API token', logger);
     assert.equal(warnings.length, count, mode.toString(8));
   }
-  assert.equal(warnings[0], `others can get at the API token: chmod 600 ${file}`);
+  assert.equal(warnings[0], `other users can access the API token: chmod 600 ${file}`);
   await warnIfOpen(join(folder, 'none'), 'API token', logger);
   assert.equal(warnings.length, 2);
   await rm(folder, { recursive: true });

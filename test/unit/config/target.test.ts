@@ -68,6 +68,6 @@ for (const target of [
 ]) {
   test(`a node can't be announced as ${target}, which leads nobody to it`, async () => {
     const parsed = await parseAnnounced(target);
-    assert.match(parsed.ok ? '' : parsed.error, /^write an address that leads others to this node/);
+    assert.match(parsed.ok ? '' : parsed.error, /^write an address at which others/);
   });
 }

@@ -158,5 +158,5 @@ test('numbers that a double cannot hold, counts that the bytes cannot have and i
   // An append of 2^49 entries.
   assert.equal(decodeMessage(Uint8Array.of(2, 1, 1, 1, 1, ...huge)).ok, false);
   assert.equal(decodeHardState(Uint8Array.of(1, 1, 0x20, 1)).ok, false);
-  assert.equal(decodeHardState(Uint8Array.of(1, 0, 1, 1)).ok, false, 'more than there should be');
+  assert.equal(decodeHardState(Uint8Array.of(1, 0, 1, 1)).ok, false, 'trailing bytes');
 });

@@ -73,7 +73,7 @@ describe('the reserve of a disk', () => {
     const bench = new Bench();
     bench.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
     await bench.reserve.look();
-    assert.match(bench.reserve.shortage ?? '', /hardly a file can be made/);
+    assert.match(bench.reserve.shortage ?? '', /inodes/);
     bench.disks.set('/data', spaceOf(100 * GIB));
     bench.reserve.include('/work');
     bench.disks.set('/work', spaceOf(GIB, 0));

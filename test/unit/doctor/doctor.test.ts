@@ -49,7 +49,7 @@ describe('the doctor', () => {
   test('names what is missing, what follows and what to do', async () => {
     const find = await examined({}, '/nowhere', NONE);
     for (const [what, advice] of [
-      ['launcher', /take longer to start, from the node itself: there is no C compiler/],
+      ['launcher', /native launcher: there is no C compiler/],
       ['taskset', /not pinned.*install util-linux/],
       ['prlimit', /install util-linux/],
       ['sandbox', /without a sandbox: install bubblewrap/],
@@ -83,10 +83,7 @@ describe('the doctor', () => {
     assert.equal(roomy('disk').state, 'ok');
     const full = await withoutTools({ diskReserve: { share: 0, bytes: 2 ** 60 } });
     assert.equal(full('disk').state, 'missing');
-    assert.match(
-      full('disk').message,
-      /^too little space.*: \d+ MiB free, .*reserves/,
-    );
+    assert.match(full('disk').message, /^too little space.*: \d+ MiB free, .*reserves/);
   });
 
   test('calls failed what keeps a node from starting', async () => {
@@ -198,17 +195,14 @@ describe('the doctor', () => {
 
   test('finds REST that others can read, and what a configuration opens', async () => {
     const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
-    assert.equal(beyond("REST over HTTPS").state, 'missing');
-    assert.match(beyond("REST over HTTPS").message, /--tls-cert/);
+    assert.equal(beyond('REST over HTTPS').state, 'missing');
+    assert.match(beyond('REST over HTTPS').message, /--tls-cert/);
     const broken = await withoutTools({ tlsCert: '/nowhere', tlsKey: '/nowhere' });
-    assert.equal(broken("REST over HTTPS").state, 'failed');
+    assert.equal(broken('REST over HTTPS').state, 'failed');
     const fine = await withoutTools();
-    for (const what of ["REST over HTTPS", 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
+    for (const what of ['REST over HTTPS', 'limits', 'network']) assert.equal(fine(what).state, 'ok', what);
     assert.match((await withoutTools({ memoryLimit: null }))('limits').message, /memory/);
-    assert.match(
-      (await withoutTools({ foundingTokenTtl: null }))('token expiry').message,
-      /never expires/,
-    );
+    assert.match((await withoutTools({ foundingTokenTtl: null }))('token expiry').message, /never expires/);
     assert.equal((await withoutTools({ allowNetwork: true }))('network').state, 'missing');
     assert.equal((await withoutTools({ sandboxNetwork: true }))('network').state, 'missing');
     assert.match((await withoutTools({ allowDial: ['0.0.0.0/0'] }))('network').message, /0\.0\.0\.0\/0/);

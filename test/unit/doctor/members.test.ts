@@ -18,7 +18,7 @@ describe('what members tell the doctor', () => {
     assert.equal(judgeClock([]).state, 'ok');
     assert.match(judgeClock([]).message, /--join/);
     const fine = judgeClock([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
-    assert.deepEqual([fine.state, fine.message], ['ok', "within 0.0 s of b"]);
+    assert.deepEqual([fine.state, fine.message], ['ok', 'within 0.0 s of b']);
     const late = judgeClock([ahead('a', 60_000)]);
     assert.equal(late.state, 'missing');
     assert.match(late.message, /^it is 60\.0 s behind that of a: .*chrony/);

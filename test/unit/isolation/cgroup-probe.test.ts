@@ -42,6 +42,6 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports t
   );
   const { memory, cpus, warning = '' } = isolator.limitStatus;
   assert.deepEqual([memory, cpus, isolator.sandboxed], ['sampled', 'none', !NO_SANDBOX]);
-  assert.match(warning, /could not be put into its control group/);
+  assert.match(warning, /could not be put into its cgroup/);
   assert.match(isolator.trouble ?? '', /--cpu-limit is not enforced/);
 });

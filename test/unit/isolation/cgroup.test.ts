@@ -66,7 +66,7 @@ describe('the limits of a control group', () => {
       const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
       assert.deepEqual(
         opened.ok || opened.error,
-        `the control group of the node (${directory}) has no memory controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
+        `the cgroup of the node (${directory}) has no memory controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
       );
     }));
 });

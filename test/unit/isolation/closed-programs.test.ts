@@ -47,7 +47,7 @@ for (const [name, isolation, skip] of settings) {
       for (const program of attempts) {
         const report = await worker.run(`cat ${app}/.env`, { command: program });
         assert.equal(report.stdout, '', program);
-        const sentence = `the program "${program}" does not exist, or lies where programs may not look; install it on every node, or give another command`;
+        const sentence = `the program "${program}" does not exist, or is not accessible to programs; install it on every node, or give another command`;
         assert.equal(report.error, sentence);
       }
     });
@@ -87,7 +87,7 @@ test('what the node hides is no program, even where everybody may go', {
   await using places = await install(0o711);
   await using worker = await LaunchBench.create({ isolation: { sandbox: 'on' }, hidden: [places.app] });
   const report = await worker.run('echo runs', { command: join(places.app, 'bin/tool') });
-  assert.match(report.error ?? '', /does not exist, or lies/);
+  assert.match(report.error ?? '', /does not exist, or is not accessible/);
 });
 
 test('a user reaches what its own class of rights lets it reach', async () => {

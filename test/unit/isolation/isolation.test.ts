@@ -220,10 +220,7 @@ test('a node warns when its programs are not kept from it, or from each other', 
   assert.match(await told(null, 'off'), shared);
   if (!NO_SANDBOX) assert.doesNotMatch(await told(null, 'on'), shared);
   if (!IS_ROOT) return;
-  assert.match(
-    await told('nobody', 'off'),
-    /runs are not kept apart: all of them are nobody's, and can read/,
-  );
+  assert.match(await told('nobody', 'off'), /not isolated.* nobody, and can read/);
   assert.doesNotMatch(await told(rangeOf(1), 'off'), /token|rights|apart/);
 });
 

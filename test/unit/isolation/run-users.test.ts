@@ -93,10 +93,7 @@ describe('the users of runs', () => {
       const release = lent?.release();
       sweeps.seen[0]?.end(false);
       await release;
-      assert.match(
-        users.trouble ?? '',
-        /^the user of a run that is over can't be given to others, such as 1,/,
-      );
+      assert.match(users.trouble ?? '', /can't be reused, such as 1,/);
       assert.deepEqual(await claims(), ['1']);
       ring();
       await eventually('a second try', () => sweeps.seen.length === 2);

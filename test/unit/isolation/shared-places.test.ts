@@ -61,7 +61,7 @@ describe('what many runs left where all may write', () => {
 
   test('stays theirs when nobody can tell', async () => {
     const shared = new SharedPlaces({ places: ['/'], findOwners: async () => null });
-    await assert.rejects(shared.remove([idsOf(1_900_000_000)]), /can't be told/);
+    await assert.rejects(shared.remove([idsOf(1_900_000_000)]), /can't be listed/);
   });
 
   describe('goes, and nothing else', { skip: NEEDS_ROOT }, () => {

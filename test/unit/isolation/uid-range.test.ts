@@ -20,10 +20,7 @@ describe('a range of user ids', () => {
     ];
     for (const text of [...wrong, '100000-200000', 7, null]) {
       const parsed = parseUidRange(text);
-      assert.match(
-        parsed.ok ? `took ${text}` : parsed.error,
-        /at most 65536 user ids/,
-      );
+      assert.match(parsed.ok ? `took ${text}` : parsed.error, /at most 65536 user ids/);
     }
   });
 

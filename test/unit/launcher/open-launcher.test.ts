@@ -64,14 +64,17 @@ describe('the launcher of a node', () => {
     assert.match(await whyNone(given), /^the package has no launcher that .*install a C compiler \(gcc\)/);
     const broken = join(given.shipped, NAME);
     await writeFile(broken, '#!/bin/false\n', { mode: 0o755 });
-    assert.match(await whyNone(given), /doesn't run here, and none can be made here: install a C compiler/);
+    assert.match(
+      await whyNone(given),
+      /doesn't run here, and none can be compiled here: install a C compiler/,
+    );
     await writeFile(broken, '#!/nowhere\n');
-    assert.match(await whyNone(given), /can't be started: .*ENOENT, and none can be made/);
+    assert.match(await whyNone(given), /can't be started: .*ENOENT, and none can be compiled/);
     assert.match(await whyNone({ ...given, folder: join(broken, 'made') }), /ENOTDIR: not a directory/);
     if (NO_COMPILER === false) {
       const refuses = join(given.shipped, 'refuses');
       await writeFile(refuses, '#!/bin/sh\necho "out of registers" >&2\nexit 1\n', { mode: 0o755 });
-      assert.match(await whyNone({ ...given, compiler: refuses }), /can be made here: out of registers$/);
+      assert.match(await whyNone({ ...given, compiler: refuses }), /can be compiled here: out of registers$/);
     }
   });
 

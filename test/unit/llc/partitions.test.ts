@@ -179,7 +179,7 @@ describe('the pool', () => {
     assert.equal(node.view().domains[0]?.poolBandwidthPercent, null);
     const warnings = rig.log.filter(({ level }) => level === 'warn').map(({ message }) => message);
     assert.deepEqual(warnings, [
-      'the shared pool has no limit of bandwidth: this machine has no memory bandwidth allocation',
+      'the shared pool has no bandwidth limit: this machine has no memory bandwidth allocation',
     ]);
   });
 
@@ -308,12 +308,12 @@ describe('the memory bandwidth of a run', () => {
   });
 
   test('has no limit where none is asked for or to be had, and the run has its partition', async () => {
-    const nothing = 'runs have no limit of bandwidth: this machine has no memory bandwidth allocation';
+    const nothing = 'runs have no bandwidth limit: this machine has no memory bandwidth allocation';
     for (const [options, warnings] of [
       [{ manager: {} }, []],
       [{ machine: { mba: null } }, [nothing]],
       [{ counters: () => null }, []],
-      [{}, ['a group has no limit of memory bandwidth']],
+      [{}, ['a resctrl group has no memory bandwidth limit']],
     ] as const) {
       const counter = { moved: 0 };
       await using rig = rigWith(counter, options);

@@ -11,7 +11,7 @@ describe('whether others can reach a node', () => {
   test('a node that tells loopback only, and joins elsewhere, is told what to type', async () => {
     for (const target of ['10.0.0.2:8300', '[fd00::2]:8300', 'node-2.example', '/dns4/node-2/tcp/1']) {
       const why = (await whyAlone(LOOPBACK, '127.0.0.1:1', target)) ?? assert.fail(target);
-      assert.ok(why.includes(`${target} is elsewhere`), why);
+      assert.ok(why.includes(`${target} is on another machine`), why);
       assert.match(why, /--listen 0\.0\.0\.0:8301.*--announce HOST:PORT/);
     }
   });

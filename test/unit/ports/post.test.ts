@@ -55,7 +55,7 @@ test('nothing goes inside by an address or by a name, however it is written, unl
     response.end();
   });
   for (const host of ['127.0.0.1', '[::ffff:127.0.0.1]', '0x7f.1', '2130706433', '0.0.0.0', 'localhost'])
-    assert.match(await server.post(host, []), /is inside of a network: .* --allow-dial/, host);
+    assert.match(await server.post(host, []), /private network: .* --allow-dial/, host);
   assert.deepEqual(server.seen, []);
   assert.equal(await server.post('localhost'), 'taken');
 });

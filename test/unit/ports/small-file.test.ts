@@ -51,7 +51,7 @@ for (const [name, read] of READERS) {
 
     test('gives a FIFO up that nobody writes to, or whose writer says nothing', async () => {
       const lonely = fifo();
-      await assert.rejects(read(lonely, { patienceMs: 60 }), /nobody wrote anything to .*in time/);
+      await assert.rejects(read(lonely, { patienceMs: 60 }), /timed out waiting/);
       const silent = fifo();
       const writer = spawn('sh', ['-c', 'exec 3<>"$1"; exec sleep 60', 'sh', silent]);
       await assert.rejects(read(silent, { patienceMs: 300 }), /in time/);

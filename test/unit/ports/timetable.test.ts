@@ -53,7 +53,7 @@ test('what is no expression or no zone is refused with a clause that says what t
     return read.ok ? null : read.error;
   };
   for (const cron of ['soon', '* * * *', '* * * * * *', '61 * * * *', '@reboot', '2025-10-27T00:00:00Z', ''])
-    assert.match(refusal(cron) ?? '', /is no cron expression.*: write minute, hour, /, cron);
+    assert.match(refusal(cron) ?? '', /is not a cron expression.*: write minute, hour, /, cron);
   assert.match(refusal('61 * * * *') ?? '', /\(Invalid value for minute: 61\)/);
   assert.equal(
     refusal('* * * * *', 'Mars/Base'),

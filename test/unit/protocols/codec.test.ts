@@ -178,12 +178,12 @@ test('a refusal says which part is wrong and what it must be', () => {
     [
       CapacityNotice,
       { ...notice('a', 1), domains: [domainOf({ ways: 4, freeWays: 5 })] },
-      "the whole must be a capacity notice with unique domains and no more free ways than total ways",
+      'the whole must be a capacity notice with unique domains and no more free ways than total ways',
     ],
     [
       CapacityNotice,
       { ...notice('a', 1), domains: [domainOf(), domainOf()] },
-      "the whole must be a capacity notice with unique domains and no more free ways than total ways",
+      'the whole must be a capacity notice with unique domains and no more free ways than total ways',
     ],
     [ClusterDigest, digest, '"versions" is missing'],
     [

@@ -56,7 +56,7 @@ describe('refused is', () => {
     const bytes = await whole();
     for (let length = 0; length < bytes.length; length += 1)
       await refuses(bytes.subarray(0, length), undefined, `after ${length} bytes`);
-    await refuses(bytes.subarray(0, -1), /cut off \(it ends in the middle\): take another/);
+    await refuses(bytes.subarray(0, -1), /truncated \(it ends in the middle\)/);
   });
 
   test('what has one byte changed, whichever', async () => {
@@ -76,8 +76,8 @@ describe('refused is', () => {
       content: inPieces(Buffer.from('x')),
     };
     await refuses(await bytesOf(backupOf(tables, files, [other])), /the file e3b0c442\w+ is another/);
-    await refuses(Buffer.concat([await whole(), Buffer.from('x')]), /something follows its end/);
-    await refuses(Buffer.from('SQLite format 3\0 and so on'), /no backup: give a file/);
+    await refuses(Buffer.concat([await whole(), Buffer.from('x')]), /trailing data/);
+    await refuses(Buffer.from('SQLite format 3\0 and so on'), /not a backup/);
     await refuses(Buffer.from('fsched'), /no backup/);
   });
 

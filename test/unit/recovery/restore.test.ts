@@ -65,7 +65,7 @@ test('a backup that is damaged changes nothing', async () => {
   const at = changed.length - 30;
   changed[at] = (changed[at] ?? 0) ^ 1;
   const { dataDir, restored } = await attempt('damaged', changed);
-  await assert.rejects(restored, /damaged or cut off .* take another one/);
+  await assert.rejects(restored, /damaged or truncated/);
   await assert.rejects(readdir(dataDir), { code: 'ENOENT' });
 });
 

@@ -46,7 +46,7 @@ test('select: a version that is known; 404 and 400 with a sentence', async () =>
   const reply = await rest.call('POST', '/predictor/model/select', { version: 0 });
   assert.deepEqual(
     [reply.status, reply.json],
-    [200, { message: "version 0 is now current; the nodes are loading it", current: 0 }],
+    [200, { message: 'version 0 is now current; the nodes are loading it', current: 0 }],
   );
   assert.deepEqual(rest.backend.selected, [0]);
   rest.backend.selectAnswer = fail({ code: 'NOT_FOUND', message: 'there is no version 9 of the model' });

@@ -74,7 +74,7 @@ test('tasks: newest first; one with its profiles; 404 with a sentence', async ()
   assert.equal((await rest.call('GET', '/tasks/a%00b')).status, 400);
   assert.equal((await rest.call('GET', '/tasks/%zz')).status, 400);
   const long = await rest.call('GET', `/tasks/${'x'.repeat(600)}`);
-  assert.deepEqual([long.status, long.json.message], [404, "not found: the id in the path is too long"]);
+  assert.deepEqual([long.status, long.json.message], [404, 'not found: the id in the path is too long']);
 });
 
 test('tasks: without a limit, the list is complete', async () => {

@@ -67,10 +67,7 @@ test('a token of a tenant is of no use for others, nor for what concerns all', a
   assert.equal((await call('GET', '/tasks', 'other')).status, 403);
   const refused = await call('DELETE', '/tenants/acme');
   assert.deepEqual([refused.status, refused.json.code], [403, 'FORBIDDEN']);
-  assert.match(
-    String(refused.json.message),
-    /cluster-wide.*tenant acme/,
-  );
+  assert.match(String(refused.json.message), /cluster-wide.*tenant acme/);
   assert.equal((await call('DELETE', '/tasks/nothing')).status, 404);
 });
 

@@ -98,9 +98,9 @@ describe('REST by https', { skip: noCertificates }, () => {
     const good = { cert: readFileSync(live.certFile), key: readFileSync(live.keyFile) };
     const expired = authority.issue({ days: -1 });
     for (const [what, breaks] of [
-      ["does not match the certificate", () => copyFileSync(authority.issue().keyFile, live.keyFile)],
-      ["no PEM certificate", () => writeFileSync(live.certFile, 'nonsense')],
-      ["no PEM private key", () => writeFileSync(live.keyFile, '')],
+      ['does not match the certificate', () => copyFileSync(authority.issue().keyFile, live.keyFile)],
+      ['no PEM certificate', () => writeFileSync(live.certFile, 'nonsense')],
+      ['no PEM private key', () => writeFileSync(live.keyFile, '')],
       [
         'expired',
         () => {

@@ -23,15 +23,9 @@ test('why a run has so many ways is told in words, with what it would have had a
   };
   assert.equal(why({}, 8), '8 ways keep it within 5 % of its time with the whole cache');
   assert.match(why({}, 10), /; 2 more were free and help it$/);
-  assert.match(
-    why({ yields: true }, 3),
-    /too few .*started with fewer .*; alone \D+8\D+3.1 % slower/,
-  );
+  assert.match(why({ yields: true }, 3), /too few .*started with fewer .*; alone \D+8\D+3.1 % slower/);
   assert.match(why({}, 6), /too few .*has the whole cache/);
-  assert.match(
-    why({ yields: true }, 8, { enforcement: 'shared' }),
-    /shared them .*alone \D+8\b/,
-  );
+  assert.match(why({ yields: true }, 8, { enforcement: 'shared' }), /shared them .*alone \D+8\b/);
   assert.doesNotMatch(why({ yields: true }, 8, { enforcement: 'enforced' }), /others/);
   assert.match(why({ sensitive: false }, 1), /does not benefit/);
   assert.match(why({ choice: null }, 4), /an equal share/);

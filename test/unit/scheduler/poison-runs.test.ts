@@ -168,7 +168,7 @@ test('a run that two nodes die of has failed and says so, and what ran beside it
   const { state, error, attempts } = world.run('poison');
   assert.deepEqual([state, attempts, deadOf(world).length], ['failed', 2, 2]);
   for (const id of deadOf(world)) assert.ok(error?.includes(id), `${error}`);
-  assert.match(error ?? '', /died soon after it had started there, .* submit it anew/);
+  assert.match(error ?? '', /died soon after .* submit it again/);
   for (const id of ['one', 'two']) assert.equal(world.run(id).state, 'assigned');
 });
 
@@ -179,10 +179,7 @@ test('of many that were on two dead nodes none fails for it: they are tried one 
   await world.submit(...others.slice(0, 3), 'poison', ...others.slice(3, 12));
   await world.pass(25);
   assert.equal(deadOf(world).length, 2);
-  assert.match(
-    world.scheduler.waitOf(world.run('poison'))?.why ?? '',
-    /tried one after the other: run other-/,
-  );
+  assert.match(world.scheduler.waitOf(world.run('poison'))?.why ?? '', /one at a time: run other-/);
   // Who lost no node waits for none of them.
   await world.submit(...others.slice(12));
   for (const id of others.slice(12)) assert.equal(world.run(id).state, 'assigned');
@@ -248,7 +245,7 @@ test('while the majority hangs on each voter it waits for five seconds, or until
     const [first, other] = world.at('poison') === peerId('a') ? ['a', 'b'] : ['b', 'a'];
     await world.pass(14);
     assert.deepEqual([world.run('poison').state, world.starts.length], ['queued', 1]);
-    assert.match(world.scheduler.waitOf(world.run('poison'))?.why ?? '', /the majority hangs on each/);
+    assert.match(world.scheduler.waitOf(world.run('poison'))?.why ?? '', /quorum/);
     if (returns) {
       world.machine(first).restart(world.clock.monotonicMs());
       await world.pass(1);

@@ -31,7 +31,7 @@ test('a loop that is held up is told once a minute, and forgotten after one', as
   await clock.pass(2_000);
   assert.deepEqual([watch.trouble, told.length], [null, 0], 'neither its start nor what is usual');
   await clock.pass(3_000);
-  assert.match(watch.trouble ?? '', /held up for 420 ms/);
+  assert.match(watch.trouble ?? '', /420 ms/);
   assert.equal(told.length, 1);
   await clock.pass(60_000);
   assert.ok(watch.trouble !== null);
@@ -55,5 +55,5 @@ test('late periods far apart are no reason, nor does who follows hand over', asy
   assert.equal(apart.did.length, 0);
   const follower = watchOf(Array(20).fill(400), false);
   await follower.clock.pass(20_000);
-  assert.match(follower.watch.trouble ?? '', /held up/);
+  assert.match(follower.watch.trouble ?? '', /blocked/);
 });

@@ -105,12 +105,12 @@ test('without the file it keeps what it has, says so once, and asks again later 
   keeper.start();
   await rest();
   assert.equal(host.version, 0);
-  assert.match(keeper.trouble ?? '', /version 1 can't be used: no member gave its file/);
+  assert.match(keeper.trouble ?? '', /version 1 can't be used: no member provided its file/);
   for (const ms of [1_000, 2_000, 4_000]) await rest(ms);
   assert.equal(told.length, 1);
   assert.deepEqual(told[0], [
     'model version missing',
-    { version: 1, reason: 'no member gave its file', keeps: 0, retryMs: 1_000 },
+    { version: 1, reason: 'no member provided its file', keeps: 0, retryMs: 1_000 },
   ]);
   for (const [sha256, bytes] of kept) elsewhere.blobs.set(sha256, bytes);
   await rest(7_000);

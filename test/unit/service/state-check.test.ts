@@ -41,7 +41,10 @@ test('tables are compared at the same change, also of a node that took over an i
   }
   const all = [master, same, other];
   await eventually('checksums', () => all.every(({ check }) => check.newest?.number === 1));
-  assert.deepEqual([same.check.trouble, /not the master's/.test(other.check.trouble ?? '')], [null, true]);
+  assert.deepEqual(
+    [same.check.trouble, /differs from the master's/.test(other.check.trouble ?? '')],
+    [null, true],
+  );
 
   const restored = nodeWith(() => master.check);
   const image = restored.tables.restore();

@@ -68,7 +68,7 @@ test('a collector that takes nothing is told of once, and keeps nobody from stop
   const at = tracing.within(null);
   tracing.tell({ at, cause: null, name: 'nothing', fromMs: 1, toMs: 2 });
   await tracing[Symbol.asyncDispose]();
-  assert.deepEqual(warnings, ['the collector of traces takes none']);
+  assert.deepEqual(warnings, ['trace export failed']);
 });
 
 test('a step is told whether it comes to something, fails or throws, and done as well where nobody asks', async () => {

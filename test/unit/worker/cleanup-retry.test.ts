@@ -30,7 +30,7 @@ test('what can not be removed is moved aside, told, and tried again, less and le
     assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'nor may its user');
     assert.match(
       leftovers.trouble ?? '',
-      /^a directory of a run that is over can't be removed, such as .*\.left-r-1/,
+      /^a directory of a finished run can't be removed, such as .*\.left-r-1/,
     );
     await clock.until(() => tries === 2, 11_000);
     await clock.pass(15_000);

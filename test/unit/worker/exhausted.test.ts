@@ -12,7 +12,7 @@ describe('without a descriptor', () => {
     ['what runs keep on disk is not known', 'usage', /^null$/],
     ['nor what all runs do', 'census', /^null$/],
     ['there are no pipes', 'pipes', /^null$|EMFILE/],
-    ['a directory is not locked', 'lock', /needs the programs sh and flock, and room.*EMFILE/],
+    ['a directory is not locked', 'lock', /needs the programs sh and flock, and resources.*EMFILE/],
     ['a tool does not work', 'tool', /^false$/],
   ];
   for (const [name, deed, expected] of cases) {

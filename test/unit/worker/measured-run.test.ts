@@ -86,7 +86,7 @@ test('a run that could not be measured has failed, and says why; its output is k
 test('counts that no master could take make a failed run, and not one that never ends', async () => {
   const { report } = await measuredRun(succeed({ ...READ, seconds: -1 }));
   assert.equal(report.state, 'failed');
-  assert.match(report.error ?? '', /^its result can't be told: "result\.measurement\.seconds"/);
+  assert.match(report.error ?? '', /^its result can't be reported: "result\.measurement\.seconds"/);
   assert.equal(report.result, null);
 });
 

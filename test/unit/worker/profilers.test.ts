@@ -187,7 +187,7 @@ describe('what a program leaves for the collector', () => {
     const reading = await readingAfter((folder) =>
       writeFile(join(folder, '1.out'), `${HEAD}summary: 99999999999999999999 0 0 0 0 0 0 0 0\n`),
     );
-    assert.equal(reading, 'its counts make no sense');
+    assert.equal(reading, 'its counts are invalid');
   });
 });
 
@@ -233,10 +233,10 @@ describe('what a node can measure by', () => {
     const refused = set.instrument(measure);
     assert.match(
       refused.ok ? '' : refused.error,
-      /can't measure by cachegrind: .*install the package valgrind/,
+      /can't measure with cachegrind: .*install the package valgrind/,
     );
     const partition = set.instrument({ ...measure, profiler: 'resctrl' });
-    assert.match(partition.ok ? '' : partition.error, /does not hold cache partitions/);
+    assert.match(partition.ok ? '' : partition.error, /does not enforce cache partitions/);
   });
 
   test('resctrl comes first where partitions are held; time is the time of the program', async () => {

@@ -52,7 +52,7 @@ test('a place that takes long is waited for by none of the others, and what was 
   assert.deepEqual([bench.census.of('a').bytes, bench.told], [MIB, 1]);
   await bench.clock.pass(10_000);
   assert.equal(bench.census.of('a').bytes, 2 * MIB);
-  assert.match(bench.census.trouble ?? '', /^what runs keep in \/large is not counted to its end/);
+  assert.match(bench.census.trouble ?? '', /in \/large is only partly counted/);
   await bench.census.look([]);
   assert.deepEqual([bench.census.of('a').bytes, bench.census.trouble], [0, null]);
 });

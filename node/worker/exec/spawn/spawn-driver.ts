@@ -124,7 +124,7 @@ async function enter(
   } catch (error) {
     if (kill.aborted) return fail(KILLED);
     const reason = error instanceof Error ? error.message : String(error);
-    return notStarted(`the program could not be put into its partition or control group: ${reason}`);
+    return notStarted(`the program could not be put into its partition or cgroup: ${reason}`);
   }
 }
 

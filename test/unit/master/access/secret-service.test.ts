@@ -260,6 +260,6 @@ test('a secret that was moved to another task is told by its name, and not opene
   const moved = vault.open('task t3', tables.task('t2')?.secrets ?? []);
   assert.deepEqual(
     moved,
-    fail({ code: 'DAMAGED', message: 'the secret PASSWORD is damaged: hand it in again' }),
+    fail({ code: 'DAMAGED', message: 'the secret PASSWORD is damaged: submit it again' }),
   );
 });

@@ -40,7 +40,7 @@ test('tenants are listed with what they have, the default one also where nobody 
 
 test('a part needs its whole', async () => {
   const orphan = await setUp().service.put('acme.web', LIKE);
-  assert.ok(!orphan.ok && /acme.web is a part of acme, which is no tenant/.test(orphan.error.message));
+  assert.ok(!orphan.ok && /parent tenant acme of acme.web/.test(orphan.error.message));
 });
 
 test('a change keeps when it was made; one that is in use is not deleted', async () => {

@@ -287,7 +287,7 @@ test('addresses are multiaddrs of TCP', async () => {
 test('who was called in is refused with an address that leads nowhere', async () => {
   const { admission, tables } = setUp();
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
-  assert.match(answer.ok ? '' : answer.error.message, /a multiaddr of TCP/);
+  assert.match(answer.ok ? '' : answer.error.message, /TCP multiaddr/);
   assert.equal(tables.member(STRANGER), undefined);
 });
 

@@ -47,7 +47,7 @@ test('a task that nobody runs is deleted once', async () => {
 test('runs that wait keep it, and the refusal says what to do', async () => {
   const { remove, tables } = setUp(2);
   const message =
-    '2 runs of task task-1 wait or run; wait until they are over, or cancel them with it (force=true, --force)';
+    '2 runs of task task-1 are queued or running; wait until they have finished, or cancel them too (force=true, --force)';
   assert.deepEqual(await remove(false), { code: 'CONFLICT', message });
   assert.equal(tables.activeRuns().length, 2);
 });
@@ -80,7 +80,7 @@ test('it gives up against somebody who starts runs without end, and where nothin
   state.onPropose = () => start(`late${late++}`);
   const refused = await remove(true);
   assert.ok(typeof refused === 'object' && refused.code === 'CONFLICT');
-  assert.match(refused.message, /^1 runs of task task-1 wait or run; more were started/);
+  assert.match(refused.message, /^1 runs of task task-1 .* new runs arrived/);
   const cancel = async () => fail({ code: 'NO_MASTER', message: 'try again', retryAfterSeconds: 1 } as const);
   const lost = await remove(true, { cancel });
   assert.ok(typeof lost === 'object' && lost.code === 'NO_MASTER');

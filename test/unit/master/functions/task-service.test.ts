@@ -51,11 +51,11 @@ test('a task whose processes can not stand ready is refused before anything is k
   };
   assert.match(
     String(await create('a.sh', {})),
-    /only python3 and node can be made ready, not sh: leave out "warm"/,
+    /only python3 and node can be pre-warmed, not sh: leave out "warm"/,
   );
   assert.match(String(await create('a.bin', {})), /not a task without a command/);
   assert.match(String(await create('a.py', { command: 'python3 -m x' })), /only python3 and node/);
-  assert.match(String(await create('a.py', { secrets: [SECRET] })), /has no secrets yet/);
+  assert.match(String(await create('a.py', { secrets: [SECRET] })), /cannot receive secrets/);
   assert.deepEqual(proposed, []);
   assert.equal(await create('a.py', {}), 2);
   assert.equal(await create('a.py', { warm: 0 }), undefined);

@@ -154,7 +154,7 @@ export class Bench {
     const { run, ending } = known;
     if (ending === 'never') {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
-      return fail({ code: 'UNAVAILABLE', message: 'the client went away' });
+      return fail({ code: 'UNAVAILABLE', message: 'the client disconnected' });
     }
     const { state = 'succeeded', seconds = 1, error = null, enforcement = 'unenforced' } = ending;
     const { result } = finish(id);

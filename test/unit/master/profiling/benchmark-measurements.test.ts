@@ -43,7 +43,7 @@ describe('what a miss costs that was simulated', () => {
       { ways: 1, seconds: [4] },
       { ways: 16, seconds: [0.25] },
     ]);
-    assert.match(known?.note ?? '', /what a miss costs/);
+    assert.match(known?.note ?? '', /calibrate/);
     bench.plans.length = 0;
     assert.ok((await bench.benchmark(request)).ok);
     assert.deepEqual(bench.measured, [null, 20], 'it is known now');
@@ -169,7 +169,7 @@ describe('half the input size', () => {
       return 'never';
     };
     const answer = await bench.benchmark({ inputSize: 700 }, client.signal);
-    assert.match(message(answer), /went away/);
+    assert.match(message(answer), /disconnected/);
     assert.deepEqual([bench.cancelled, kept(bench)], [['run3'], []]);
   });
 });

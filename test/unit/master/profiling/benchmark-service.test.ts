@@ -27,7 +27,7 @@ test('nothing is measured where no runs are taken; when a node is drained meanwh
   bench.carryOut = drain;
   const outcome = await bench.benchmark();
   assert.deepEqual([outcome.ok, !outcome.ok && outcome.error.code], [false, 'UNAVAILABLE']);
-  assert.match((!outcome.ok && outcome.error.message) || '', /takes no more runs/);
+  assert.match((!outcome.ok && outcome.error.message) || '', /no longer accepts runs/);
   assert.deepEqual([...new Set(bench.plans.map(({ pinnedTo }) => pinnedTo?.node))], ['b']);
   assert.equal((await bench.benchmark()).ok, true, 'the other one measures');
 });
@@ -176,7 +176,7 @@ describe('auto', () => {
     const bench = new Bench();
     bench.carryOut = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
-    await wallclock(bench, {}, /works by itself, but not by cachegrind.*Illegal instruction/);
+    await wallclock(bench, {}, /works by itself, but not under cachegrind.*Illegal instruction/);
   });
 
   test('believes resctrl only where it held the partition, and goes on to the next best', async () => {
@@ -192,9 +192,9 @@ describe('auto', () => {
     );
     const lost = await new Bench(profilers).benchmark();
     assert.ok(lost.ok && lost.value.profiler === 'cachegrind');
-    assert.match(lost.value.note ?? '', /resctrl did not hold the partition/);
+    assert.match(lost.value.note ?? '', /resctrl did not enforce the partition/);
     const named = await new Bench(profilers).benchmark({ profiler: 'resctrl' });
-    assert.match(message(named), /resctrl did not hold the partition/);
+    assert.match(message(named), /resctrl did not enforce the partition/);
   });
 
   test('times what would be simulated for long, and says so', async () => {
@@ -225,7 +225,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     const bench = new Bench();
     bench.carryOut = (measure) => (measure ? { state: 'timed_out', error: 'Too slow.' } : {});
     await refused(bench, 'UNPROCESSABLE', /not by cachegrind.*timed out/, { profiler: 'cachegrind' });
-    const none = /no node can measure by resctrl now; it can be had: cachegrind, wallclock/;
+    const none = /resctrl now; .*: cachegrind, wallclock/;
     await refused(new Bench(), 'UNPROCESSABLE', none, { profiler: 'resctrl' });
   });
 
@@ -257,7 +257,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     await refused(new Bench(), 'NOT_FOUND', /no task x/, { taskId: 'x' });
     const bench = new Bench();
     bench.domains = [];
-    await refused(bench, 'UNAVAILABLE', /no node has told its cache/);
+    await refused(bench, 'UNAVAILABLE', /no node has reported its cache/);
   });
 });
 

@@ -173,13 +173,13 @@ describe('why a run has its node', () => {
     await place({ requires: ['b'], ways: 14 });
     assert.equal(
       await place({ requires: ['c'] }),
-      'c had room for it; a, b, e, f lacked a label that it requires; d took no runs',
+      'c had capacity for it; a, b, e, f lacked a label that it requires; d accepted no runs',
     );
     assert.deepEqual((await place({ ways: 4, needs: { memoryBytes: 2 ** 24 } })).split('; '), [
-      'a had room for it',
+      'a had capacity for it',
       'b had too few ways free',
       'c had no CPU free',
-      'd took no runs',
+      'd accepted no runs',
       'e had too little memory for it',
       'f had more ways free, which are left for larger runs',
     ]);
@@ -187,13 +187,13 @@ describe('why a run has its node', () => {
 
   test('tells what spoke against those with room', async () => {
     const { place } = named({}, {});
-    assert.match(await place(), /; . had room as well$/);
+    assert.match(await place(), /; . also had capacity$/);
     assert.match(await place({ prefers: ['a'], spread: true }), /; b lacked a label that it prefers$/);
     assert.match(await place({ spread: true }), /; a had more runs of its task$/);
   });
 
   test('is short however many there are', async () => {
-    assert.match(await named(...Array(20).fill({})).place(), /; nothing is kept of 13 other nodes$/);
+    assert.match(await named(...Array(20).fill({})).place(), /; 13 other nodes not recorded$/);
   });
 });
 
@@ -202,7 +202,7 @@ describe('a node that says that it lacks an interpreter', () => {
 
   test('gets none of its runs until it has it, and others meanwhile', async () => {
     const { place, scheduler, apply, board, nodes, tables } = named({}, { missingInterpreters: ['ruby'] });
-    assert.equal(await place(ruby), 'a had room for it; b could not start its program');
+    assert.equal(await place(ruby), 'a had capacity for it; b could not start its program');
     assert.equal(scheduler.trouble, null);
     apply(finish('r1'));
     assert.match(scheduler.trouble ?? '', /^b can't start ruby, and others can: /);
@@ -239,10 +239,10 @@ test('runs that move much memory with their ways go apart, and others fill one n
   apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, points }) });
   await place({ prefers: ['a'] });
   assert.match(await place({ ways: 4 }), /^a had room/);
-  assert.equal(await place(), 'b had room for it; a had more memory traffic');
+  assert.equal(await place(), 'b had capacity for it; a had more memory traffic');
   await place({ prefers: ['a'] });
   for (const id of ['r1', 'r4']) apply(finish(id));
-  assert.equal(await place(), 'a had room for it; b had more memory traffic');
+  assert.equal(await place(), 'a had capacity for it; b had more memory traffic');
 });
 
 test('a run that wants more ways than a domain has starts as soon as that is empty', async () => {

@@ -29,7 +29,7 @@ describe('what a run says of when it starts', () => {
     assert.deepEqual(states(), ['queued', 'queued']);
     clock.advance(600);
     assert.deepEqual(states(), ['timed_out', 'queued']);
-    assert.match(tables.run('late')?.error ?? '', /did not start in the time/);
+    assert.match(tables.run('late')?.error ?? '', /deadline/);
     hearAll();
     clock.advance(2_000);
     assert.deepEqual(states(), ['timed_out', 'timed_out']);
@@ -54,11 +54,11 @@ describe('what a run says of when it starts', () => {
     assert.equal(ahead, 1);
     assert.match(
       why,
-      /needs 7 ways and a CPU, and the nearest to that, LLC domain 0 of .*, has 6 ways and 3 CPUs free/,
+      /needs 7 ways and a CPU; the closest match, LLC domain 0 of .*, has 6 ways and 3 CPUs free/,
     );
     const refused = await scheduler.admit(spec('a4', { tenant: 'a', ways: 1 }));
     assert.ok(!refused.ok && refused.error.code === 'QUEUE_FULL');
-    assert.match(refused.error.message, /a may have 2 runs that wait/);
+    assert.match(refused.error.message, /a has .* 2 queued runs/);
     assert.deepEqual(
       [scheduler.has('a').running, scheduler.has('a').ways, scheduler.has('a').queued],
       [1, 10, 2],
@@ -78,7 +78,7 @@ describe('a run after another', () => {
     assert.equal(tables.run('second')?.state, 'queued');
     assert.equal(
       scheduler.waitOf(tables.run('second') ?? assert.fail())?.why,
-      'run first has to be over first',
+      'run first has to finish first',
     );
     scheduler.stop();
     scheduler.start();
@@ -120,7 +120,7 @@ describe('a run after another', () => {
     assert.deepEqual(await end('a', 'succeeded'), ['queued', 'queued', 'queued', 3]);
     assert.equal(
       scheduler.waitOf(tables.run('abc') ?? assert.fail())?.why,
-      'run b and 1 more have to be over first',
+      'run b and 1 more have to finish first',
     );
     assert.deepEqual(await end('c', 'failed'), ['queued', 'cancelled', 'queued', 2]);
     assert.deepEqual(tables.run('abc')?.spec.after?.others, [], 'runs that are over keep no long lists');
@@ -140,7 +140,7 @@ describe('a run after another', () => {
       ['second', 'third', 'anyway'].map((id) => tables.run(id)?.state),
       ['cancelled', 'cancelled', 'assigned'],
     );
-    assert.equal(tables.run('second')?.error, 'run first, after which it was to start, did not succeed');
+    assert.equal(tables.run('second')?.error, 'its parent run first did not succeed');
   });
 });
 
@@ -236,10 +236,7 @@ describe('a tenant that hands in more than there is room for', () => {
     assert.equal(answers.filter(({ ok }) => ok).length, 6);
     const refused = answers.find(({ ok }) => !ok);
     assert.ok(refused && !refused.ok && refused.error.code === 'QUEUE_FULL');
-    assert.match(
-      refused.error.message,
-      /6 runs of a wait, and what is left of the queue is for other tenants/,
-    );
+    assert.match(refused.error.message, /6 runs of a .* other tenants/);
     assert.ok((await scheduler.admit(spec('other', { ways: 16, tenant: 'b' }))).ok);
     assert.equal(tables.queueLength, 7);
   });

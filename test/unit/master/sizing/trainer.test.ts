@@ -179,7 +179,7 @@ describe('training', () => {
     host.onTrain = () => promise;
     measure(1);
     const alone = await trainer.train();
-    assert.ok(!alone.ok && /none to judge by/.test(alone.error.message));
+    assert.ok(!alone.ok && /only one task/.test(alone.error.message));
     measure(2);
     assert.deepEqual(await trainer.train(), succeed({ tasks: 2, points: 4 }));
     assert.deepEqual(trainer.view().running?.learned, { tasks: 2, points: 4 });
@@ -221,7 +221,7 @@ describe('training', () => {
     host.onTrain = async () => succeed(trained('x', { after: score(Number.NaN) }));
     await trainer.train();
     await pass(1);
-    assert.match(trainer.view().last ?? '', /no numbers/);
+    assert.match(trainer.view().last ?? '', /invalid scores/);
     host.onTrain = async () => succeed(trained('late'));
     state.interfere = { type: 'model-put', model: candidate() };
     await trainer.train();

@@ -247,7 +247,10 @@ describe('how many ways', () => {
     assert.ok(!other.ok && other.error.code === 'CONFLICT');
     assert.deepEqual(
       await service.run({ ...request, taskId: 'none', maxSlowdown: null }),
-      fail({ code: 'NOT_FOUND', message: 'there is no task none; upload it to /controller/task/new first' }),
+      fail({
+        code: 'NOT_FOUND',
+        message: 'there is no task none; upload it with POST /controller/task/new first',
+      }),
     );
   });
 });

@@ -184,7 +184,7 @@ describe('a run that can not be made', () => {
     newMaster();
     await pass(10 * MINUTE);
     assert.deepEqual(runs(), ['12:05']);
-    assert.equal(now()?.lastSkipped?.reason, 'run run1 was not over yet');
+    assert.equal(now()?.lastSkipped?.reason, 'run run1 had not finished yet');
     apply(finish('run1'));
     await pass(5 * MINUTE);
     assert.deepEqual(runs(), ['12:05', '12:15']);

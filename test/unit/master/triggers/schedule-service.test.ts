@@ -80,7 +80,7 @@ test('what could never run is refused at the door, and says what to do', async (
   const cases: readonly (readonly [Partial<ScheduleRequest>, string, RegExp])[] = [
     [{ cron: 'soon' }, 'BAD_REQUEST', /write minute, hour/],
     [{ timezone: 'Mars/Base' }, 'BAD_REQUEST', /write one such as/],
-    [{ cron: '0 0 30 2 *' }, 'UNPROCESSABLE', /never comes/],
+    [{ cron: '0 0 30 2 *' }, 'UNPROCESSABLE', /never matches/],
     [{ functionName: 'none' }, 'NOT_FOUND', /upload its file/],
     [{ functionName: 'bare' }, 'UNPROCESSABLE', /upload it again with the field command/],
     [{ parameters: '{"input_size": -1}' }, 'BAD_REQUEST', /whole number/],
@@ -97,7 +97,7 @@ test('what could never run is refused at the door, and says what to do', async (
 test('there are so many at most, and what is unknown is not found', async () => {
   const { create, service } = setUp();
   for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
-  assert.match(refusal(await create())?.message ?? '', /which is the most/);
+  assert.match(refusal(await create())?.message ?? '', /reached the limit/);
   for (const answer of [
     await service.pause({ tenant: 'default', name: 'nightly' }, true),
     await service.delete({ tenant: 'default', name: 'nightly' }),
