@@ -247,7 +247,7 @@ const deadline = (flag: string, value: string): number | string =>
 function cpuCount(name: string, value: string): number {
   const parsed = readNumber(value);
   if (parsed.ok) return parsed.value;
-  throw usage(name, `write a number such as 2 or 0.5, not ${JSON.stringify(value)}`);
+  throw usage(name, `expected a number such as 2 or 0.5, not ${JSON.stringify(value)}`);
 }
 
 function anyWholeNumber(name: string, value: string): number {

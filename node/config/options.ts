@@ -162,7 +162,7 @@ function parseDomain(value: unknown): Outcome<string, string> {
   const domain = textOf(value).toLowerCase();
   return /^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$/.test(domain)
     ? succeed(domain)
-    : fail(`write a domain name such as functions.example.org, not ${JSON.stringify(domain)}`);
+    : fail(`expected a domain name such as functions.example.org, not ${JSON.stringify(domain)}`);
 }
 
 function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometry'], string> {

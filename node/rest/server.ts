@@ -109,8 +109,8 @@ async function listen(
   await once(app.server.listen({ host: unbracket(host), port }), 'listening').catch(
     (error: NodeJS.ErrnoException) => {
       const why =
-        error.code === 'EADDRINUSE' ? `something else listens there; choose another ${flag}` : error.message;
-      throw new RestServerError(code, `${subject} can't listen on ${host}:${port}: ${why}`, error);
+        error.code === 'EADDRINUSE' ? `the address is in use; choose another with ${flag}` : error.message;
+      throw new RestServerError(code, `${subject} cannot listen on ${host}:${port}: ${why}`, error);
     },
   );
   return app.server.address() as AddressInfo;

@@ -264,7 +264,10 @@ export const RunChoice = Type.Object(
     model: name(64),
     modelVersion: nullable(whole({ description: 'Model version. Null for a method without weights.' })),
   },
-  { description: 'Why it got so many ways. Null for benchmarks and for functions without a cache curve.' },
+  {
+    description:
+      "The prediction behind the run's ways. Null for benchmarks and for functions without a cache curve.",
+  },
 );
 export type RunChoice = Value<typeof RunChoice>;
 

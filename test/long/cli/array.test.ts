@@ -15,7 +15,7 @@ test('each run of an array gets its number, beside the parameters as they were w
 
 test('an array is refused that is empty, huge or none, or whose parameters have no place for a number', () => {
   for (const range of ['', '5', '2-1', '2-1:5', '1-9:0', '0-100000', '1-2,4'])
-    assert.throws(() => arrayOf(range), /write 1-100/, range);
+    assert.throws(() => arrayOf(range), /--array: .*1-100/, range);
   for (const parameters of ['1', 'null', '[{}]', '{"array_index": 1}'])
     assert.throws(() => arrayOf('1-2', parameters), /an object without it/, parameters);
 });

@@ -32,5 +32,5 @@ test('what is wrong with the file is said', () => {
     assert.throws(() => knownCluster('prod', environment), /clusters\.json: .*\bprod\b.*apiTokenFile/);
   }
   write('{');
-  assert.throws(() => knownCluster('prod', environment), /clusters\.json can't be read/);
+  assert.throws(() => knownCluster('prod', environment), /clusters\.json cannot be read/);
 });

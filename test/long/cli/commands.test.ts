@@ -341,7 +341,7 @@ describe('other commands', () => {
     const args = ['logs', 'run123', '--follow', '--timeout', '300ms', '--api', server.url];
     const { exitCode, stdout, stderr } = await bundle.run(args);
     assert.deepEqual([exitCode, stdout], [7, 'begun\n'], stderr);
-    assert.match(stderr, /did not answer within 300 ms/);
+    assert.match(stderr, /within 300 ms/);
     assert.equal(server.asked, 2);
   });
 
@@ -459,7 +459,7 @@ describe('other commands', () => {
     });
     const drained = await bundle.run(['drain', 'alpha', '--api', node.url]);
     assert.deepEqual(seen, [[`/cluster/workers/${alpha.id}/drain`, { drained: true }]]);
-    assert.match(drained.stderr, /alpha still has 2 runs\n.*alpha is handing over/);
+    assert.match(drained.stderr, /alpha still has 2 runs\n.*alpha .*leadership/);
     assert.equal(drained.stdout, 'alpha is drained: it is safe to stop it\n');
     asked = 0;
     const late = await bundle.run(['drain', 'alpha', '--timeout', '1ms', '--api', node.url]);

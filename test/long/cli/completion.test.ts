@@ -101,7 +101,7 @@ describe('completion', () => {
     test(`in ${shell}: commands, options, files, and names while a node answers`, { skip }, async () => {
       const dangerous = { ...task, name: `${task.name} $(reboot)` };
       await using node = await FakeNode.start({ 'GET /tasks': [200, { tasks: [task, dangerous] }] });
-      assert.deepEqual(await ask(shell, ['stat'], node.url), ['status']);
+      assert.deepEqual(await ask(shell, ['statu'], node.url), ['status']);
       assert.deepEqual(await ask(shell, ['run', '--max'], node.url), ['--max-slowdown']);
       assert.deepEqual(await ask(shell, ['run', '--timeout', '60s', task.name.slice(0, 2)], node.url), [
         task.name,

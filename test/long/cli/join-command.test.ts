@@ -62,7 +62,7 @@ describe('fsched join-command', () => {
     const file = join(folder, 'join-token');
     assert.deepEqual([readFileSync(file, 'utf8'), statSync(file).mode & 0o777], [`${TOKEN}\n`, 0o600]);
     assert.deepEqual(asked, { kind: 'join', name: 'join-command', uses: 1, ttl_seconds: 3600 });
-    assert.match(stderr, /lets in 1 node until 2025-01-31 .*fsched token revoke/);
+    assert.match(stderr, / 1 node until 2025-01-31 .*fsched token revoke/);
   });
 
   test('brackets of IPv6 reach the program', async () => {
@@ -75,7 +75,7 @@ describe('fsched join-command', () => {
   test('says so where other machines reach no member', async () => {
     const { stdout, stderr } = await tell([['/ip4/127.0.0.1/tcp/8300']]);
     assert.match(stdout, /--data-dir \.\/node .*--join 127\.0\.0\.1:8300/);
-    assert.match(stderr, /loopback only.*--listen 0\.0\.0\.0:8300/);
+    assert.match(stderr, /loopback.*--listen 0\.0\.0\.0:8300/);
   });
 
   test('tells programs its parts', async () => {

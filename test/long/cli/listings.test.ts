@@ -115,7 +115,7 @@ describe('tables', () => {
     const tell = async (changes: object): Promise<string> => {
       const answer = { ...run, race: { ...race, ...changes } };
       const { stdout } = await fsched(['runs', 'run123'], { 'GET /runs/run123': [200, answer] });
-      return /^raced +(.*)$/m.exec(stdout.replaceAll(/\n +/g, ' '))?.[1] ?? '';
+      return /^speculation +(.*)$/m.exec(stdout.replaceAll(/\n +/g, ' '))?.[1] ?? '';
     };
     const why = ' instead of the expected 20.0 s, so a speculative attempt started on beta: it';
     assert.equal(

@@ -28,7 +28,7 @@ describe('model', () => {
       /^current +version 2, .* 1 of 2 nodes$/m,
       /^training +running since 5 h, on 30 points of 4 tasks; last: version 2 was\n +accepted$/m,
       /^→ +2 +1 +0\.7 +0\.9 +96\.0 % +1\.10x +4 /m,
-      /^Dropped.*\n.*\n +2 +0\.8 +0\.7 /m,
+      /^Rejected.*\n.*\n +2 +0\.8 +0\.7 /m,
       /^alpha +up +version 2 +12D3/m,
       /^beta +down +no weights/m,
     ])
@@ -46,7 +46,10 @@ describe('model', () => {
     narrow(stdout);
     assert.match(stdout, /● measured {3}━ expected {3}░ 5 to 95 % {3}│ chosen {3}╌ allowed/);
     assert.match(stdout, /^ways +3 of 4 × 1 MiB \(2 needed\)$/m);
-    assert.match(stdout, /^known +2 points at 1000 by cachegrind; 1 point at 1000 by runs in held\n +ways$/m);
+    assert.match(
+      stdout,
+      /^evidence +2 points at 1000 by cachegrind; 1 point at 1000 by runs with\s+enforced ways$/m,
+    );
     assert.match(stdout, /^miss cost +0\.3 times\D+12 runs\D+91 %/m);
     assert.equal(
       seen.at(-1)?.request,
@@ -92,7 +95,7 @@ describe('model', () => {
       stdout,
       /^sort at input size 1000\nways +1 of 4 × 1 MiB\nwhy +the task was never benchmarked\n/,
     );
-    assert.match(stdout, /^known +nothing$/m);
+    assert.match(stdout, /^evidence +nothing$/m);
   });
 
   test('selects and trains, and passes refusals on', async () => {

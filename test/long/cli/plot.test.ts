@@ -79,7 +79,7 @@ describe('progress', () => {
 
   test('shows what is known and what is being measured', () => {
     const lines = describeProgress([measured(4, null), measured(1, 3), measured(16, 1)]);
-    assert.equal(lines[0], 'by cachegrind, ways of 128 KiB: 2 executions, now at 4 ways');
+    assert.equal(lines[0], 'profiler cachegrind, 128 KiB per way: 2 executions, now at 4 ways');
     assert.equal(lines.join('').split('●').length - 1, 2);
   });
 
@@ -89,7 +89,7 @@ describe('progress', () => {
       measured(16, 1, 'wallclock'),
       measured(16, 9),
     ]);
-    assert.match(lines[0] ?? '', /by wallclock.*: 2 executions$/);
+    assert.match(lines[0] ?? '', /wallclock.*: 2 executions$/);
   });
 });
 
@@ -103,7 +103,7 @@ test('a profile shows its note and the spread of its samples', () => {
   const lines = describeProfile({ ...profile, note, points });
   assert.match(
     lines.join('\n'),
-    /by wallclock.*\n\(node compiles.*\n.*by name\)\nWAYS +TIME +SPREAD\n +1 +1\.00 s +± 14\.1 %/,
+    /wallclock.*\n\(node compiles.*\n.*by name\)\nWAYS +TIME +SPREAD\n +1 +1\.00 s +± 14\.1 %/,
   );
   assert.ok(lines.every((line) => displayWidth(line) <= 80));
 });

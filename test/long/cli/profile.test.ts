@@ -73,7 +73,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     const script = join(folder, 'bad.sh');
     await writeFile(script, 'echo no such size >&2; exit 3\n');
     for (const [args, code, said] of [
-      [['sh', join(folder, 'missing.sh'), '5'], 2, /missing\.sh can't be read/],
+      [['sh', join(folder, 'missing.sh'), '5'], 2, /missing\.sh .*ENOENT/],
       [['no-such-program', script, '5'], 2, /no-such-program/],
       [['sh', script, 'many'], 2, /SIZE/],
       [['sh', script, '5', '--svg', '/nowhere/at.svg'], 2, /cannot be written/],

@@ -116,7 +116,7 @@ describe('run', () => {
       },
     });
     assert.deepEqual([exitCode, stdout], [0, 'as it came\n'], stderr);
-    assert.match(stderr, /run run123 succeeded: exit 0, 1\.50 s, 4 ways, INOP, .*on alpha/);
+    assert.match(stderr, /run run123 succeeded: exit 0, 1\.50 s, 4 ways, INOP \(.+\), .*on alpha/);
     const [first, second] = seen.filter(({ request }) => request.startsWith('POST'));
     assert.equal(first?.headers.prefer, 'respond-async, wait=1');
     assert.equal(second?.headers.prefer, undefined);

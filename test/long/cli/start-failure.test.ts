@@ -43,7 +43,7 @@ describe('explainStartFailure', () => {
   test('tells that no data directory can be there', () => {
     const explained = explain(failing('ENOENT, mkdir', { code: 'ENOENT', path: '/data' }));
     assert.equal(explained.exitCode, EXIT.START_FAILED);
-    assert.match(explained.message, /no directory \/data can be made.*--data-dir/);
+    assert.match(explained.message, /create .*\/data.*--data-dir/);
     const lost = explain(failing('ENOENT, open', { code: 'ENOENT', path: '/data/join-token' }));
     assert.match(lost.message, /ENOENT, open/);
   });

@@ -1,4 +1,5 @@
 /** Tokens by the command line: which it shows to whom, and which it makes. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,6 +7,7 @@ import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { Level } from 'level';
 import displayWidth from 'string-width';
 import { findToken } from '../../../cli/api-token.ts';
 import { ownPort } from '../../support/own-port.ts';
@@ -57,6 +59,25 @@ describe('which token is shown', () => {
     assert.equal(await shown([], environment), 'Bearer of-the-environment');
     const flag = ['--api-token-file', await file('flag', 'of-the-flag')];
     assert.equal(await shown(flag, environment), 'Bearer of-the-flag');
+  });
+
+  test('the token of the default data directory goes only to the node that runs there', async () => {
+    const environment = { XDG_STATE_HOME: join(folder, 'state') };
+    const data = join(folder, 'state', 'fsched');
+    await mkdir(data, { recursive: true });
+    await writeFile(join(data, 'api-token'), 'default-token');
+    assert.equal(await shown([], environment), undefined);
+
+    // Locking the log makes this process, which also serves the fake API, the node of that directory.
+    await using log = new Level(join(data, 'log'));
+    await log.open();
+    assert.equal(await shown([], environment), 'Bearer default-token');
+
+    const serve =
+      "net.createServer().listen(0, '127.0.0.1', function () { console.log('%s', this.address().port) })";
+    using other = spawn(process.execPath, ['-e', serve]);
+    const port = Number(await once(other.stdout, 'data'));
+    assert.equal(await findToken(new URL(`http://127.0.0.1:${port}`), { file: null, environment }), null);
   });
 
   test('none where there is none', async () => {
@@ -204,7 +225,7 @@ describe('fsched token', () => {
     assert.match((await fsched(['token', 'revoke', '3f1c'], answers)).stdout, /\(ci\) is revoked/);
     const rotated = await fsched(['token', 'rotate', '3f00'], answers);
     assert.equal(rotated.stdout, 'fsj_new\n');
-    assert.match(rotated.stderr, /for 3 nodes as worker, good until it is revoked/);
+    assert.match(rotated.stderr, /for 3 nodes as worker, .*until it is revoked/);
     assert.equal((await fsched(['token', 'revoke', 'ffff'], answers)).exitCode, 6);
   });
 });
@@ -212,7 +233,7 @@ describe('fsched token', () => {
 test('fsched audit tells who did what, as far back as was asked', async () => {
   const answers: Answers = { 'GET /audit': [200, audit] };
   const { stdout, seen } = await fsched(['audit', '--since', '24h', '--limit', '5'], answers);
-  assert.match(stdout, /WHEN +WHO +NODE +DID +TO/);
+  assert.match(stdout, /TIME +CALLER +NODE +ACTION +TARGET/);
   assert.match(stdout, /2025-01-31 \d\d:\d\d +somebody/);
   for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   const query = new URL(seen[0]?.request.split(' ')[1] ?? '', 'http://x').searchParams;

@@ -32,7 +32,7 @@ describe('usage', () => {
   }
 
   test('names what was probably meant', async () => {
-    assert.match((await bundle.run(['statsu'])).stderr, /Did you mean status\?/);
+    assert.match((await bundle.run(['statsu'])).stderr, /Did you mean .*status\?/);
   });
 
   test('config check tells all that is wrong at once, and ends with 2', async () => {
@@ -40,7 +40,7 @@ describe('usage', () => {
     await writeFile(file, '{"voters": 4, "quueLimit": 7}');
     const { exitCode, stdout } = await bundle.run(['config', 'check', '--config', file]);
     assert.equal(exitCode, 2);
-    assert.match(stdout, /^.*did you mean "queueLimit"\?\n"voters" in .*write 1, 3, 5 or 7.*\n$/);
+    assert.match(stdout, /^.*did you mean "queueLimit"\?\n"voters" in .*1, 3, 5 or 7.*\n$/);
     await writeFile(file, '{"voters": 3}');
     assert.equal((await bundle.run(['config', 'check', '--config', file])).exitCode, 0);
   });
@@ -92,7 +92,10 @@ describe('exit codes', () => {
         'GET /predictor/model': [status, { message: 'Do this.', code }],
       });
       assert.equal(exitCode, expected);
-      assert.equal(stderr, 'fsched: Do this.\n');
+      assert.match(
+        stderr,
+        status === 401 ? /^fsched: Do this\..*--api-token-file.*\n$/ : /^fsched: Do this\.\n$/,
+      );
     });
   }
 

@@ -53,9 +53,9 @@ describe('drawing of ways', () => {
       'alpha                  LLC 0   [RRSBBB··AA·#] 3/12 free × 1 MiB',
       '                                ^^^',
       'R reserve   S shared pool   # other programs   ^ shared with I/O   · free',
-      'A first: 2 ways, 1.5 MiB filled',
-      'B second: 3 ways, 0 B filled',
-      'S third: in the shared pool (1 way), 4 KiB filled',
+      'A first: 2 ways, 1.5 MiB occupied',
+      'B second: 3 ways, 0 B occupied',
+      'S third: in the shared pool (1 way), 4 KiB occupied',
     ]);
   });
 
@@ -72,8 +72,8 @@ describe('drawing of ways', () => {
     assert.deepEqual(draw(alpha), [
       'alpha                  LLC 0   [R····baa] 4/8 free × 1 MiB',
       'R reserve   · free',
-      'A a: 2 ways counted'.replace('A', 'a'),
-      'b b: 1 way counted',
+      'A a: 2 ways accounted'.replace('A', 'a'),
+      'b b: 1 way accounted',
       'alpha: no cache allocation, ways are only accounted',
     ]);
   });

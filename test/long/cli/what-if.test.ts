@@ -41,7 +41,7 @@ test('what-if tells how long runs would have waited with a node more, and withou
   const { stdout: table } = await whatIf(['--remove-node', 'alpha']);
   assert.match(table, /^4 RUNS +RECORDED +REPLAYED +SCENARIO\nmean wait +500 ms +500 ms/, table);
   assert.match(table, /unschedulable +0 +4/);
-  assert.doesNotMatch((await whatIf([])).stdout, /OTHERWISE/);
+  assert.doesNotMatch((await whatIf([])).stdout, /SCENARIO/);
 });
 
 test('what-if refuses what makes no sense', async () => {

@@ -295,7 +295,7 @@ describe('loadConfig refuses', () => {
   }
 
   test('an election timeout that one lost heartbeat would trip', () =>
-    refuses({ flags: { heartbeatMs: '300' } }, 'CONFLICT', /three heartbeats \(900 ms\)/));
+    refuses({ flags: { heartbeatMs: '300' } }, 'CONFLICT', /three heartbeat.*\(900 ms\)/));
 });
 
 describe('examineConfig', () => {

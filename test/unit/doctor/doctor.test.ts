@@ -49,7 +49,7 @@ describe('the doctor', () => {
   test('names what is missing, what follows and what to do', async () => {
     const find = await examined({}, '/nowhere', NONE);
     for (const [what, advice] of [
-      ['launcher', /native launcher: there is no C compiler/],
+      ['launcher', /more slowly: there is no C compiler/],
       ['taskset', /not pinned.*install util-linux/],
       ['prlimit', /install util-linux/],
       ['sandbox', /without a sandbox: install bubblewrap/],
@@ -168,7 +168,7 @@ describe('the doctor', () => {
         assert.equal(missing.state, 'failed');
         assert.match(missing.message, /does not exist/);
         await writeFile(file, 'short', { mode: 0o600 });
-        assert.match((await withoutTools({ [key]: file }))(what).message, /holds 5 characters/);
+        assert.match((await withoutTools({ [key]: file }))(what).message, / 5 characters/);
         // One of the API crosses in a header: `start` refuses it as well.
         await writeFile(file, `${'a'.repeat(16)} ${'b'.repeat(16)}`);
         const spaced = (await withoutTools({ [key]: file }))(what);

@@ -21,7 +21,7 @@ describe('what members tell the doctor', () => {
     assert.deepEqual([fine.state, fine.message], ['ok', 'within 0.0 s of b']);
     const late = judgeClock([ahead('a', 60_000)]);
     assert.equal(late.state, 'missing');
-    assert.match(late.message, /^it is 60\.0 s behind that of a: .*chrony/);
+    assert.match(late.message, /^60\.0 s behind a: .*chrony/);
     assert.match(judgeClock([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
   });
 

@@ -65,7 +65,7 @@ describe('install.sh', () => {
       const { code, said } = await install('with-node', [join(folder, 'fsched.tgz')]);
       assert.deepEqual(
         [code, said.split('\n')[0]],
-        [0, `fsched --version is ${installed('bin/fsched')}`],
+        [0, `fsched --version installed at ${installed('bin/fsched')}`],
         time,
       );
     }
@@ -86,7 +86,7 @@ describe('install.sh', () => {
     const registry = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
     const { code, said } = await install('without-node', [join(folder, 'fsched.tgz')], registry);
     assert.equal(code, 1);
-    assert.match(said, /is something else: nothing was installed/);
+    assert.match(said, /checksum mismatch.*nothing was installed/);
     assert.deepEqual([existsSync(installed('bin/fsched')), readdirSync(installed('lib'))], [false, []]);
   });
 

@@ -80,8 +80,8 @@ describe('tokens', () => {
     const bad: readonly [string, RegExp][] = [
       ['Bearer gone', /was revoked/],
       ['Bearer late', /has expired/],
-      ['Bearer secre', /is wrong/],
-      ['Bearer secrets', /is wrong/],
+      ['Bearer secre', /not valid/],
+      ['Bearer secrets', /not valid/],
       ['Basic secret', /malformed Authorization/],
       ['secret', /malformed Authorization/],
       ['Bearer', /malformed Authorization/],

@@ -182,7 +182,7 @@ test('what an endpoint does not know is refused by name, and changes nothing', a
   await using rest = await startRest();
   const body = { function_name: 'f', colour: 1 };
   const cases = [
-    ['POST', '/runs/batch', { runs: [{ function_name: 'f' }, body] }, /the body has no "colour"/],
+    ['POST', '/runs/batch', { runs: [{ function_name: 'f' }, body] }, /"colour" in the body/],
     ['GET', '/audit?foo=1', undefined, /"foo" in the query; .*limit, /],
   ] as const;
   for (const [method, path, sent, message] of cases) {
