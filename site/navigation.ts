@@ -29,7 +29,7 @@ const decisions: Group = {
   title: 'Decisions',
   isFolded: true,
   entries: [
-    { title: 'All in one line each', link: 'docs/decisions/README.md' },
+    { title: 'Index', link: 'docs/decisions/README.md' },
     ...globSync('docs/decisions/[0-9]*.md', { cwd: ROOT })
       .sort()
       .map((link) => ({ title: titleOf(link), link })),
@@ -39,41 +39,64 @@ const decisions: Group = {
 export const NAVIGATION: readonly Group[] = [
   groupOf('Start', {
     'Quick start': 'README.md',
-    Deploying: 'docs/deploying.md',
-    Functions: 'docs/functions.md',
-    'Direct invocation': 'docs/invocations.md',
-    Handlers: 'docs/handlers.md',
+    Tutorial: 'docs/tutorial.md',
+    Installation: 'docs/installation.md',
     'Migrating from Lambda': 'docs/lambda.md',
-    'Function URLs': 'docs/function-urls.md',
-    Arrays: 'docs/arrays.md',
-    'RabbitMQ triggers': 'docs/triggers.md',
+    Comparison: 'docs/comparison.md',
+    Troubleshooting: 'docs/troubleshooting.md',
+  }),
+  groupOf('Write functions', {
+    Deploying: 'docs/deploying.md',
+    Handlers: 'docs/handlers.md',
     Dependencies: 'docs/dependencies.md',
+    'Plain programs': 'docs/functions.md',
     Files: 'docs/files.md',
+    Secrets: 'docs/secrets.md',
+  }),
+  groupOf('Call functions', {
+    'Direct invocation': 'docs/invocations.md',
+    'Function URLs': 'docs/function-urls.md',
+    'Durable runs': 'docs/runs.md',
+    Arrays: 'docs/arrays.md',
+    'Cron schedules': 'docs/schedules.md',
+    'RabbitMQ triggers': 'docs/triggers.md',
+    Webhooks: 'docs/webhooks.md',
     Results: 'docs/results.md',
-    Dashboard: 'docs/dashboard.md',
-    Questions: 'docs/faq.md',
-    'Beside others': 'docs/comparison.md',
+  }),
+  groupOf('Cache', {
+    Profiling: 'docs/profiling.md',
+    Predictor: 'docs/predictor.md',
+    'Data set': 'predictor/data/README.md',
   }),
   groupOf('Operate', {
-    Operations: 'docs/operations.md',
+    Clusters: 'docs/operations.md',
+    Networking: 'docs/networking.md',
     'Reverse proxies': 'docs/reverse-proxy.md',
-    'Resource limits': 'docs/limits.md',
+    Tenants: 'docs/tenants.md',
+    Dashboard: 'docs/dashboard.md',
+    Monitoring: 'docs/monitoring.md',
     Tuning: 'docs/tuning.md',
-    Compatibility: 'docs/compatibility.md',
-    Security: 'docs/security.md',
-    'When something is wrong': 'README.md#when-something-is-wrong',
+    'Backup and recovery': 'docs/backup.md',
+    Upgrades: 'docs/compatibility.md',
+    Limits: 'docs/limits.md',
     'Input formats': 'docs/input-formats.md',
+  }),
+  groupOf('Security', {
+    'Threat model': 'docs/security.md',
+    Authentication: 'docs/authentication.md',
+    Sandbox: 'docs/sandbox.md',
+  }),
+  groupOf('REST', {
+    Guide: 'docs/rest.md',
     Errors: 'docs/errors.md',
   }),
-  groupOf('REST', { Guide: 'docs/rest.md' }),
-  groupOf('How it works', {
+  groupOf('Internals', {
     Architecture: 'docs/architecture.md',
-    'The predictor': 'docs/predictor.md',
     Benchmarks: 'docs/benchmarks.md',
-    'The data set': 'predictor/data/README.md',
+    Libraries: 'docs/libraries.md',
   }),
   decisions,
-  groupOf('The project', { Changelog: 'CHANGELOG.md', Contributing: 'CONTRIBUTING.md' }),
+  groupOf('Project', { Changelog: 'CHANGELOG.md', Contributing: 'CONTRIBUTING.md' }),
 ];
 
 /** The files of all documents that the navigation leads to. */

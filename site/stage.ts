@@ -37,10 +37,10 @@ const withAnchors = (text: string): string =>
     return `| <a id="${code.toLowerCase()}"></a>${shown} |`;
   });
 
-/** What the README says before the second machine: what fsched is, and how to start it. */
+/** The README's introduction and examples, for the home page. */
 function beginning(readme: string): string {
-  const end = readme.indexOf('\n## Three machines\n');
-  if (end === -1) throw new Error('README.md has no "Three machines", before which the first page ends');
+  const end = readme.indexOf('\n## When to use it\n');
+  if (end === -1) throw new Error('README.md has no heading "When to use it", which ends the home page');
   return readme.slice(readme.indexOf('\n'), end);
 }
 
