@@ -33,6 +33,8 @@ const FEWEST_WAYS = 8;
 const LARGEST = 2;
 /** Of the questions it is so often known how many pages the program gets at the size asked for. */
 const RAN_SHARE = 0.6;
+/** The other questions have no footprints, as with huge pages or imported curves. */
+const FOOTPRINT_SHARE = 0.7;
 /** The other one-pass curves have no reuse distances, like the profiles of earlier releases. */
 const STALLS_SHARE = 0.7;
 /** A curve is taken for known between points that differ by no more, in log. */
@@ -98,7 +100,8 @@ function makeExample(family: Family, random: () => number): Example | null {
           : [target, ...others.slice(0, 1)];
   const known = shown.map((curve) => reveal(curve === target ? target : view(curve), geometry));
   if (random() < RAN_SHARE) known.push(ranAt(asked, geometry));
-  return { known, inputSize: asked.inputSize, geometry, truth };
+  const evidence = random() < FOOTPRINT_SHARE ? known : known.map(({ pages: _, ...curve }) => curve);
+  return { known: evidence, inputSize: asked.inputSize, geometry, truth };
 }
 
 /** A run that nobody profiled: it tells how long it took, in ways that nothing held, and its footprint. */

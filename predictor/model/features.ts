@@ -8,7 +8,7 @@
 import type { CacheGeometry } from '../types.ts';
 import { byDistances, OF_DISTANCES } from './by-distances.ts';
 import { byHierarchy, HIERARCHY_COLUMNS } from './by-hierarchy.ts';
-import { byFootprints, OF_FOOTPRINTS } from './footprints.ts';
+import { byFootprints, byOwnFootprint, OF_FOOTPRINTS, OWN_FOOTPRINT_COLUMNS } from './footprints.ts';
 import { DECIDING, decidingPowers, type Growth, growthBetween, levelByLaw } from './growth.ts';
 import type { KnownCurve, Level } from './known-curve.ts';
 import type { Matrix } from './network.ts';
@@ -35,8 +35,8 @@ const OF_WAYS_BY_PAIR = 3 * POWERS.length + DECIDING + 6;
 export const FEATURE_COUNT_2 = OF_QUESTION + OF_PAIR + OF_WAYS + OF_WAYS_BY_PAIR;
 export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + OF_FOOTPRINTS;
 const FEATURE_COUNT_4 = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
-/** Version 5 appended the sharpness of both curves and the columns of the hierarchy. */
-export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS;
+/** Version 5 appended the sharpness of both curves, the hierarchy and the first curve's own footprint. */
+export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS + OWN_FOOTPRINT_COLUMNS;
 const OLDER_COUNTS: Readonly<Record<number, number>> = {
   2: FEATURE_COUNT_2,
   3: FEATURE_COUNT_3,
@@ -100,6 +100,7 @@ export function featuresOf(
   const byPair = pair && byWaysOfPair(pair);
   const byPages = byFootprints({ first, pages }, size, geometry);
   const recorded = byHierarchy({ first, second, pages }, size, geometry);
+  const ownFootprint = byOwnFootprint(first, size, geometry);
   const cliffs = [sharpness(first), second ? sharpness(second) : 0];
   const values = new Float32Array(rows * FEATURE_COUNT);
   for (let row = 0; row < rows; row++) {
@@ -109,7 +110,7 @@ export function featuresOf(
     if (byPair) values.set(byPair(row + 1), start + shared.length + OF_WAYS);
     if (byPages) values.set(byPages(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_2);
     values.set(sharp.byWays(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_3);
-    values.set(cliffs.concat(recorded(row + 1)), start + FEATURE_COUNT_4);
+    values.set(cliffs.concat(recorded(row + 1), ownFootprint(row + 1)), start + FEATURE_COUNT_4);
   }
   return { rows, columns: FEATURE_COUNT, values, shared: shared.length };
 }

@@ -66,6 +66,27 @@ export function byFootprints(
   return (ways) => shared.concat(levels.map((level) => level(ways)));
 }
 
+export const OWN_FOOTPRINT_COLUMNS = 5;
+
+/** A flat curve has a working set below one way or beyond the cache. Its own footprint tells which. */
+export function byOwnFootprint(
+  { pages, inputSize }: KnownCurve,
+  size: number,
+  { ways: all, wayBytes }: CacheGeometry,
+): (ways: number) => readonly number[] {
+  if (!pages) return () => new Array<number>(OWN_FOOTPRINT_COLUMNS).fill(0);
+  const bytes = pages * PAGE_BYTES;
+  const fill = (ways: number, power: number): number =>
+    clamp(Math.log2((bytes * (size / inputSize) ** power) / (ways * wayBytes)) / 2, -3, 3);
+  return (ways) => [
+    1,
+    clamp(Math.log2(bytes / inputSize) / 8, -3, 3),
+    fill(all, 0),
+    fill(ways, 1),
+    fill(ways, 2),
+  ];
+}
+
 /** @param from how many ways of the known curve are worth so many at the size asked for */
 function levelBy(curve: KnownCurve, all: number, from: (ways: number) => number): (ways: number) => number {
   const full = curve.middleAt(from(all));

@@ -5,8 +5,8 @@ import { pick } from '../random.ts';
 import type { CacheGeometry } from '../types.ts';
 
 const MIB = 2 ** 20;
-const SMALL_SHARE = 0.4;
-const BY_ADDRESS_SHARE = 0.25;
+const SMALL_SHARE = 0.45;
+const BY_ADDRESS_SHARE = 0.35;
 /** From 1 to 32 MiB, which makes caches of 11 to 640 MiB. */
 const SERVER_WAY_BYTES = Array.from({ length: 16 }, (_, step) => Math.round(MIB * 2 ** (step / 3)));
 

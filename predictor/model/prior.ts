@@ -71,7 +71,7 @@ function drawSizes(
   random: () => number,
 ): number[] {
   const around = ways * (random() < 0.7 ? wayBytes : between(SMALLEST_WAY_BYTES, wayBytes, random));
-  const [least, most] = [between(1 / 32, 1 / 5, random), between(1.2, 6, random)];
+  const [least, most] = [between(1 / 32, 1 / 5, random), between(1.2, 8, random)];
   const sizes = Array.from({ length: SIZES }, (_, step) => {
     const bytes = around * least * (most / least) ** ((step + random() - 0.5) / (SIZES - 1));
     return Math.ceil((bytes / unitBytes) ** (1 / power));
@@ -96,10 +96,10 @@ function drawProgram(cache: number, random: () => number): Program {
   const fixedUnit = KIB * (random() < 0.6 ? 1 : (cache / (2048 * KIB)) ** Math.sqrt(random()));
   const fixedBytes = fixedUnit * (isInterpreted ? between(10, 300, random) : between(1, 30, random));
   const parts: Part[] = [];
-  if (random() < 0.9) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: loudest }));
+  if (random() < 0.93) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: loudest }));
   while (random() < 0.5) {
-    const [bytes, cost] = [cache * between(0.03, 1.5, random), loudest * between(0.05, 1.5, random)];
-    parts.push(part({ fixedBytes, bytes, cost, growth: pick([0, 0.5, 1, 1, 1, 1, 1, 1], random) }));
+    const [bytes, cost] = [cache * between(0.03, 3, random), loudest * between(0.05, 1.5, random)];
+    parts.push(part({ fixedBytes, bytes, cost, growth: pick([0, 0, 0.5, 1, 1, 1, 1, 1], random) }));
   }
   if (isInterpreted) {
     const loop = { fixedBytes: fixedUnit * between(50, 300, random), cost: between(0.05, 2, random) };

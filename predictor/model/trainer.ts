@@ -45,13 +45,13 @@ const PRIOR: PriorOptions = {
 };
 /** Continues from earlier weights after the features or the synthetic functions have changed. */
 export const ADAPTATION: PriorOptions = {
-  lessons: 16,
+  lessons: 24,
   questions: 16_000,
-  fit: { steps: 24_000, batchSize: 512, learningRate: 2e-3, weightDecay: 6e-5 },
+  fit: { steps: 32_000, batchSize: 512, learningRate: 2e-3, weightDecay: 6e-5 },
 };
 const MEASURED: TrainOptions = {
   questions: 16_000,
-  fit: { steps: 3000, batchSize: 512, learningRate: 1e-3, weightDecay: 1e-4 },
+  fit: { steps: 2000, batchSize: 512, learningRate: 7e-4, weightDecay: 1e-4 },
 };
 /** A training that goes on: shorter and gentler, and mostly on what is known already, so that nothing is forgotten. */
 const FURTHER: FurtherOptions = {
