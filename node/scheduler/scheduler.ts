@@ -11,7 +11,7 @@ import { describeWait } from './explanation-text.ts';
 import { planQueue, type Queue, type Step } from './plan.ts';
 import { placedChoice } from './sizing.ts';
 import { passing, relax, Stack } from './stack.ts';
-import type { ClusterView, Reserver } from './types.ts';
+import type { ClusterView, Filter, Kept, Reserver } from './types.ts';
 
 const STARVATION_MS = 10_000;
 
@@ -86,6 +86,16 @@ export class Scheduler implements Reserver {
         ways: waysOn(found, rangeOn(found, this.#stack.sized(demand)).wanted),
       }
     );
+  }
+
+  /** Tests existing placements against the filters of the given kinds. Soft filters are never relaxed here. */
+  accepts(demand: Demand, kinds: readonly Filter['kind'][], kept?: Kept): (placement: Placement) => boolean {
+    const passes = passing(this.#stack.filters(demand, kept), ...kinds);
+    return ({ node, domain }) =>
+      this.#cluster
+        .offers()
+        .on(node)
+        .some((offer) => offer.domain === domain && passes(offer));
   }
 
   /** Whether some other node passes the static filters. */

@@ -56,7 +56,7 @@ export function explain(schema: TSchema, value: unknown): string {
   const { path, shape, missing } = wrong;
   const where = path.join('.');
   if (missing) return `"${where}" is missing`;
-  return `${where === '' ? 'the whole' : `"${where}"`} must be ${expected(shape)}`;
+  return `${where === '' ? 'the value' : `"${where}"`} must be ${expected(shape)}`;
 }
 
 interface Wrong {

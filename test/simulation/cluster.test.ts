@@ -22,6 +22,7 @@ test('a run of which nodes die is given up, and no other run is lost by it', asy
 });
 
 test('instances leave no orphan, allocate nothing twice and never repeat a call, through a storm', async () => {
-  const { invoked } = await stormWithInstances(4);
+  const { invoked, pipelined } = await stormWithInstances(4);
   assert.ok(invoked > 20, `only ${invoked} calls returned`);
+  assert.ok(pipelined > 0);
 });

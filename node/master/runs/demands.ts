@@ -26,6 +26,8 @@ export interface DemandsDependencies {
 }
 
 export class Demands {
+  /** Whether a demand that comes before the queued runs found no free capacity. */
+  lacksCapacity = false;
   readonly #deps: DemandsDependencies;
   readonly #nodes = new Map<string, NodeId>();
   #claim: (() => void) | null = null;
@@ -47,6 +49,7 @@ export class Demands {
   }
 
   offerCapacity(): void {
+    this.lacksCapacity = false;
     this.#claim?.();
   }
 
@@ -87,6 +90,7 @@ export class Demands {
     if ((shares.obstacle(demand) ?? limits.obstacle(demand)) !== null) return null;
     const queue = [{ spec: demand }];
     const [step] = scheduler.plan(queue, new Set(kept));
+    this.lacksCapacity ||= step === undefined;
     if (step === undefined) return null;
     // Planning subtracted the demand from the offers, but only `reserve` may hold capacity.
     changed(step.placement.node);

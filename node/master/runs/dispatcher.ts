@@ -134,6 +134,7 @@ export class Dispatcher {
       timeLimitMs: this.#timeLimitMs(spec),
       domain: assignment.domain,
       ways: assignment.ways,
+      ...(assignment.lane !== undefined && { lane: assignment.lane }),
       measure: spec.measure,
       sensitive: spec.sensitive,
       ...(task.warm !== undefined && { warm: task.warm }),
@@ -184,6 +185,9 @@ export class Dispatcher {
       : answer.value.type === 'refused'
         ? `its node refused it (${answer.value.message})`
         : `its node answered ${answer.value.type}`;
+    // A slow run ahead in its lane is not the node's fault.
+    if (answer.ok && answer.value.type === 'refused' && answer.value.code === 'LANE_BUSY')
+      return this.requeue(run, why, { excused: true });
     this.#suspect(assignment.node, answer.ok ? SUSPECT_REFUSED_MS : SUSPECT_UNREACHABLE_MS);
     const isOfNode = answer.ok && answer.value.type === 'refused' && NODE_CODES.includes(answer.value.code);
     await this.requeue(run, why, isOfNode ? { excused: true } : {});

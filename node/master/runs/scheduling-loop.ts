@@ -48,6 +48,7 @@ import { Admission, type AdmissionOptions } from './admission.ts';
 import { BlockedRuns } from './blocked-runs.ts';
 import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
+import { Pipeline } from './pipeline.ts';
 import { USUAL_INTERPRETERS } from './submission.ts';
 
 /** The queue is looked at this often even if nothing seems to have changed: suspicions end by time. */
@@ -97,6 +98,7 @@ export class SchedulingLoop {
   readonly #drain: DequeueRate;
   readonly #offers: OfferCache;
   readonly #scheduler: Scheduler;
+  readonly #pipeline: Pipeline;
   readonly #nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
   /** Domains that run empty for somebody, as the last plan left them. */
   readonly #kept = new Set<string>();
@@ -157,6 +159,12 @@ export class SchedulingLoop {
         this.#touch(node);
         this.#pumpSoon();
       },
+    });
+    this.#pipeline = new Pipeline({
+      ...dependencies,
+      scheduler: this.#scheduler,
+      demands: this.demands,
+      kept: this.#kept,
     });
   }
 
@@ -292,15 +300,17 @@ export class SchedulingLoop {
     this.demands.offerCapacity();
     this.#isSettled = true;
     this.#kept.clear();
-    if (this.#waiting.size === 0) return;
-    const offers = this.#offers.current();
-    const queue = looksForStarving ? this.#waiting.queue() : this.#waiting.queue(() => offers.mostWays);
-    for (const step of this.#scheduler.plan(queue, this.#kept)) this.#assign(step);
+    if (this.#waiting.size > 0) {
+      const offers = this.#offers.current();
+      const queue = looksForStarving ? this.#waiting.queue() : this.#waiting.queue(() => offers.mostWays);
+      for (const step of this.#scheduler.plan(queue, this.#kept))
+        this.#assign(step.run, this.#assignment(step));
+    }
+    for (const { run, placement } of this.#pipeline.fill(this.#waiting.queue()))
+      this.#assign(run, this.#fenced(run, placement));
   }
 
-  #assign(step: Step<Run>): void {
-    const assignment = this.#assignment(step);
-    const { spec } = step.run;
+  #assign({ spec }: Run, assignment: Assignment): void {
     const pending = { spec, assignment, isNew: false };
     this.#waiting.partyOf(spec.id)?.noteStart(this.#deps.clock.monotonicMs());
     void this.#proposeFor(pending, { type: 'run-assign', runId: spec.id, assignment });
@@ -318,7 +328,9 @@ export class SchedulingLoop {
     if ((this.#shares.obstacle(candidate.spec) ?? this.#limits.obstacle(candidate.spec)) !== null)
       return null;
     const [step] = this.#scheduler.plan([candidate], new Set(this.#kept));
-    return step === undefined ? null : this.#assignment(step);
+    if (step !== undefined) return this.#assignment(step);
+    const lane = this.#pipeline.find(candidate);
+    return lane && this.#fenced(candidate, lane);
   }
 
   /** Some things end by time alone: that a node was heard, that it is left alone, that runs may overtake another. */
@@ -344,12 +356,22 @@ export class SchedulingLoop {
     else this.#waiting.see(run);
     if (this.#pending.has(spec.id)) return;
     if (isPlaced(run) && assignment !== null) {
-      this.#hold(spec, assignment);
+      this.#hold(spec, assignment, true);
       this.#suspects.place(run, assignment.node);
     } else this.#release(spec.id);
     if (run.state === 'queued' && !this.#deferred.take(run)) this.#waiting.put(run);
     else this.#waiting.leave(spec.id);
     this.#isSettled = false;
+  }
+
+  #fenced(run: Run, placement: Placement): Assignment {
+    return {
+      ...placement,
+      term: this.#deps.term(),
+      attempt: run.attempts + 1,
+      // The run may be of a master whose clock is ahead.
+      atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
+    };
   }
 
   #assignment(step: Step<Run>): Assignment {
@@ -358,12 +380,8 @@ export class SchedulingLoop {
     const choice =
       supports(this.#deps.tables.featureLevel, 'cachePlacement') && this.#scheduler.choiceOf(step);
     return {
-      ...placement,
+      ...this.#fenced(run, this.#pipeline.open(run, placement)),
       ...(choice && { choice }),
-      term: this.#deps.term(),
-      attempt: run.attempts + 1,
-      // The run may be of a master whose clock is ahead.
-      atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
       ...(supports(this.#deps.tables.featureLevel, 'reasonCodes')
         ? { explanation }
         : { reason: describeExplanation(explanation, run.spec) }),
@@ -375,7 +393,7 @@ export class SchedulingLoop {
     this.#pending.add(pending);
     if (assignment !== null) {
       this.#waiting.leave(spec.id);
-      this.#hold(spec, assignment);
+      this.#hold(spec, assignment, false);
       this.#touch(assignment.node);
     }
     try {
@@ -389,13 +407,15 @@ export class SchedulingLoop {
     }
   }
 
-  #hold(spec: Demand, placement: Placement): void {
+  #hold(spec: Demand, placement: Placement, isCommitted: boolean): void {
+    if (this.#pipeline.hold(spec, placement, isCommitted)) return;
     this.#shares.hold(spec, placement.ways);
     this.#scheduler.reserve(spec, placement);
     this.#limits.hold(spec);
   }
 
   #release(runId: string): void {
+    this.#pipeline.release(runId);
     this.#shares.release(runId);
     this.#scheduler.unreserve(runId);
     this.#limits.release(runId);
@@ -406,6 +426,7 @@ export class SchedulingLoop {
     if (command.type === 'member-put' || command.type === 'member-admit') this.#touch(command.member.id);
     if (command.type === 'member-remove' || command.type === 'member-drain') this.#touch(command.id);
     if (command.type === 'member-remove') this.#health.remove(command.id);
+    if (command.type === 'task-delete') this.#pipeline.forgetTask(command.taskId);
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
@@ -422,6 +443,7 @@ export class SchedulingLoop {
     }
     if (run !== undefined) {
       this.#health.observe(command, run);
+      if (command.type === 'run-finish') this.#pipeline.observe(run);
       if (command.type === 'run-cancel') this.abort(run);
       this.#follow(run);
     }

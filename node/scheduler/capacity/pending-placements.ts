@@ -49,7 +49,7 @@ export class PendingPlacements {
   add(pending: Pending): void {
     this.delete(pending.spec.id);
     this.#runs.set(pending.spec.id, pending);
-    if (pending.assignment) this.#lent.add(holderOf(pending.spec, pending.assignment));
+    if (pending.assignment && !isInLane(pending)) this.#lent.add(holderOf(pending.spec, pending.assignment));
     this.#waiting += changeOf(pending);
     this.#countNewcomer(pending, 1);
   }
@@ -59,7 +59,8 @@ export class PendingPlacements {
     const pending = this.#runs.get(runId);
     if (!pending || (only && only !== pending)) return;
     this.#runs.delete(runId);
-    if (pending.assignment) this.#lent.remove(holderOf(pending.spec, pending.assignment));
+    if (pending.assignment && !isInLane(pending))
+      this.#lent.remove(holderOf(pending.spec, pending.assignment));
     this.#waiting -= changeOf(pending);
     this.#countNewcomer(pending, -1);
   }
@@ -78,3 +79,6 @@ export class PendingPlacements {
 }
 
 const changeOf = ({ assignment, isNew }: Pending): number => Number(isNew) - Number(assignment !== null);
+
+/** A lane has a reservation under its own id, which covers its runs. */
+const isInLane = ({ spec, assignment }: Pending): boolean => (assignment?.lane ?? spec.id) !== spec.id;

@@ -106,7 +106,13 @@ export class Callers {
   /** Counts from the records themselves, and not from the sums that the scheduler reads. */
   #checkWays({ tables, capacity }: WholeNode): void {
     const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
-    const holders = [...instances, ...tables.activeRuns().filter(isPlaced)];
+    const lanes = new Map(
+      tables
+        .activeRuns()
+        .filter(isPlaced)
+        .map((run) => [run.assignment?.lane ?? run.spec.id, run]),
+    );
+    const holders = [...instances, ...lanes.values()];
     for (const [key, sharing] of Map.groupBy(
       holders,
       ({ assignment }) => `${assignment?.node} ${assignment?.domain}`,

@@ -32,7 +32,9 @@ export class SimulatedPrograms {
     const program = new FakeProgram(order, kill);
     const words = `${order.runId} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
     const random = this.#random;
-    const takesMs = random.chance(DAWDLING) ? random.between(...DAWDLE_MS) : random.between(1, LONGEST_MS);
+    const takesMs = random.chance(DAWDLING)
+      ? random.between(...DAWDLE_MS)
+      : random.between(1, order.deployment ? 10 : LONGEST_MS);
     this.#clock.after(takesMs, () => {
       if (this.#isOver || kill.aborted) return;
       if (order.inputSize === POISON) return this.#onPoison();

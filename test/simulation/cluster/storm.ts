@@ -18,6 +18,7 @@ import { Callers, HANDLERS } from './instances.ts';
 import { FAIR, Network } from './network.ts';
 import { WholeNode, type World } from './node.ts';
 import { POISON } from './programs.ts';
+import { SHORT_TASK, ShortRuns } from './short-runs.ts';
 
 const STORM_MS = 20_000;
 const LONGEST_CALM_MS = 1_500;
@@ -30,6 +31,8 @@ export interface StormResult {
   readonly accepted: number;
   /** Direct invocations that returned their value. */
   readonly invoked: number;
+  /** Runs that followed another in a lane. */
+  readonly pipelined: number;
   /** Attempts that came to nothing. */
   readonly repeated: number;
   /** Runs that got a second attempt while the first took too long, and those of them that it has ended. */
@@ -47,7 +50,7 @@ export async function storm(seed: number, trace: (line: string) => void = () => 
   return cluster.play();
 }
 
-/** A storm in which handlers are also invoked directly. @throws Violation */
+/** A storm in which handlers are also invoked directly, and in bursts of short runs. @throws Violation */
 export async function stormWithInstances(
   seed: number,
   trace: (line: string) => void = () => {},
@@ -75,6 +78,7 @@ class Cluster {
   /** Of nodes that are dead at the moment. */
   readonly #disks = new Map<string, MemoryDisk>();
   readonly #callers: Callers;
+  readonly #shortRuns: ShortRuns;
   readonly #said = new Set<string>();
   readonly #faults: Record<string, number> = {};
   readonly #trace: (line: string) => void;
@@ -87,6 +91,7 @@ class Cluster {
     this.#ids = Array.from({ length: random.pick([3, 4, 5]) }, (_, at) => peerId(`N${at + 1}`));
     this.#ahead = new Map(this.#ids.map((id) => [id, random.between(0, MOST_AHEAD_MS)]));
     this.#callers = new Callers(prng(seed).fork(), () => [...this.#nodes.values()]);
+    this.#shortRuns = new ShortRuns(prng(seed + 1).fork(), () => [...this.#nodes.values()]);
     this.#world = {
       onCallStart: (requestId) => this.#callers.started(requestId),
       clock: this.#clock,
@@ -141,13 +146,13 @@ class Cluster {
 
   async invokeDuringStorm(): Promise<void> {
     const master = [...this.#nodes.values()].find((node) => node.master !== null);
-    for (const task of HANDLERS)
+    for (const task of [...HANDLERS, SHORT_TASK])
       await this.#during(
         Promise.resolve(master?.consensus.propose(encodeCommand({ type: 'task-create', task }))),
       );
-    const stop = this.#callers.start(this.#clock);
+    const stops = [this.#callers.start(this.#clock), this.#shortRuns.start(this.#clock)];
     await this.#storm();
-    stop();
+    for (const stop of stops) stop();
   }
 
   async #storm(): Promise<void> {
@@ -214,6 +219,7 @@ class Cluster {
     return {
       accepted,
       invoked: this.#callers.answered,
+      pipelined: this.#shortRuns.judge(node),
       repeated,
       raced,
       overtaken,

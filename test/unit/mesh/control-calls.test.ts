@@ -37,12 +37,12 @@ test('calls share a stream one after the other, and have one each at a time', as
   const { call, streams } = callsTo(present);
   for (let count = 0; count < 3; count++) assert.deepEqual(await call(), OK);
   assert.equal(streams.length, 1);
-  await Promise.all(Array.from({ length: 20 }, call));
-  assert.equal(streams.length, 20);
+  await Promise.all(Array.from({ length: 70 }, call));
+  assert.equal(streams.length, 70);
   const open = () => streams.filter(({ writeStatus }) => writeStatus === 'writable').length;
-  assert.equal(open(), 8, 'no more are kept');
-  await Promise.all(Array.from({ length: 8 }, call));
-  assert.equal(streams.length, 20);
+  assert.equal(open(), 64, 'no more are kept');
+  await Promise.all(Array.from({ length: 64 }, call));
+  assert.equal(streams.length, 70);
 });
 
 test('a stream that nobody needs for ten seconds is ended', async () => {

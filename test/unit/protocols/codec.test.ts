@@ -178,12 +178,12 @@ test('a refusal says which part is wrong and what it must be', () => {
     [
       CapacityNotice,
       { ...notice('a', 1), domains: [domainOf({ ways: 4, freeWays: 5 })] },
-      'the whole must be a capacity notice with unique domains and no more free ways than total ways',
+      'the value must be a capacity notice with unique domains and no more free ways than total ways',
     ],
     [
       CapacityNotice,
       { ...notice('a', 1), domains: [domainOf(), domainOf()] },
-      'the whole must be a capacity notice with unique domains and no more free ways than total ways',
+      'the value must be a capacity notice with unique domains and no more free ways than total ways',
     ],
     [ClusterDigest, digest, '"versions" is missing'],
     [
@@ -194,7 +194,7 @@ test('a refusal says which part is wrong and what it must be', () => {
     [
       ControlRequest,
       { type: 'dance' },
-      'the whole must be an object of one of the types admit, admit-joiner, started, report, given-back, dispatch, cancel, cluster-key-keep, cluster-key-ask, image, held, output, log-level, twin',
+      `the value must be an object of one of the types ${ControlRequest.anyOf.map(({ properties }) => properties.type.const).join(', ')}`,
     ],
     [
       ControlRequest,

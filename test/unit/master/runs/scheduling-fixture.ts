@@ -50,7 +50,11 @@ export function setUp(
     const answer = answers.get(to)?.(request) ?? (answers.has(to) ? null : ({ type: 'ok' } as const));
     return answer ? succeed(answer) : fail({ code: 'UNREACHABLE', message: 'no route' });
   };
-  const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
+  const log: { delay?: Promise<void> } = {};
+  const propose = async (command: Parameters<typeof apply>[0]) => {
+    if (log.delay) await log.delay;
+    return succeed(apply(command));
+  };
   const dispatcher = new Dispatcher({
     tables,
     board,
@@ -63,7 +67,8 @@ export function setUp(
     clock,
     logger: silentLogger,
   });
-  const random = { next: () => 0.5, id: () => 'id' };
+  let ids = 0;
+  const random = { next: () => 0.5, id: () => `id${++ids}` };
   const scheduler = new SchedulingLoop(
     { queueLimit: options.queueLimit ?? 10 },
     {
@@ -92,7 +97,7 @@ export function setUp(
       board.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
   };
   scheduler.start();
-  return { tables, apply, board, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
+  return { log, tables, apply, board, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
 }
 
 /** Makes its domain the best fit for whatever comes. */

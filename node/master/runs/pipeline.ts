@@ -1,0 +1,199 @@
+/**
+ * Pipelined dispatch. When a short handler run finds no free CPU, it is assigned to a lane: the reservation of an
+ * equivalent run, which the worker passes from one run to the next without waiting for a commit. A lane holds its CPU,
+ * memory and ways once, from the proposal of its first run until its last run has left it in the log.
+ *
+ * Lanes are filled in queue order. A run that cannot join closes every lane whose capacity it could use, so those drain
+ * and the normal planner decides again. That preserves fair share and priorities.
+ */
+import { supports } from '../../../protocols/schema/features.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import { leastWays } from '../../scheduler/capacity/offers.ts';
+import { Tally } from '../../scheduler/capacity/tally.ts';
+import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
+import type { Queue } from '../../scheduler/plan.ts';
+import type { Scheduler } from '../../scheduler/scheduler.ts';
+import { constraintKey } from '../../scheduler/stack.ts';
+import type { Kept } from '../../scheduler/types.ts';
+import type { Placement } from '../../state/lent-ways.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { Demands } from './demands.ts';
+
+/** The expected work in one lane. A function is pipelined if two of its runs fit. */
+const BACKLOG_MS = 100;
+const MAX_DEPTH = 16;
+/** A worker acknowledges a run only when its turn comes, so this stays well below the dispatch credit. */
+const MAX_WAITING_PER_NODE = 48;
+/** A lane in which nothing has finished for this long gets no more runs. */
+const STALLED_MS = 250;
+/** The expected duration rises to a slow run at once, and falls by at most this factor per run. */
+const DECAY = 0.8;
+
+interface Lane {
+  readonly demand: Demand;
+  readonly placement: Placement;
+  readonly shape: string;
+  /** Includes runs whose assignment is only proposed. */
+  readonly runs: Set<string>;
+  readonly committed: Set<string>;
+  readonly openedAtMs: number;
+  progressAtMs: number;
+  reservation: 'pending' | 'committed' | null;
+}
+
+interface PipelineDependencies {
+  readonly tables: Pick<Tables, 'featureLevel' | 'task'>;
+  readonly scheduler: Pick<Scheduler, 'accepts'>;
+  readonly demands: Pick<Demands, 'reserve' | 'unreserve' | 'charged' | 'lacksCapacity'>;
+  readonly kept: Kept;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly random: Pick<Random, 'id'>;
+}
+
+export class Pipeline {
+  readonly #deps: PipelineDependencies;
+  readonly #lanes = new Map<string, Lane>();
+  readonly #laneOfRun = new Map<string, Lane>();
+  readonly #waiting = new Tally<NodeId>();
+  /** By task. */
+  readonly #expectedMs = new Map<string, number>();
+  /** The lanes that no queued run had a claim to in the last `fill`. */
+  #open: readonly Lane[] = [];
+
+  constructor(dependencies: PipelineDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Learns from a finished attempt, before it is released. */
+  observe({ spec, result }: Run): void {
+    const lane = this.#laneOfRun.get(spec.id);
+    if (lane !== undefined) {
+      lane.progressAtMs = this.#deps.clock.monotonicMs();
+      this.#deps.demands.charged(lane.demand, lane.placement);
+    }
+    if (
+      result === null ||
+      spec.purpose !== 'run' ||
+      !this.#deps.tables.task(spec.taskId)?.deployment?.handler
+    )
+      return;
+    const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? 0);
+    this.#expectedMs.set(spec.taskId, Math.max(decayedMs, result.executionTimeNs / 1e6));
+  }
+
+  forgetTask(taskId: string): void {
+    this.#expectedMs.delete(taskId);
+  }
+
+  /** Makes a new placement a lane if other runs may follow this one. */
+  open(run: Run, placement: Placement): Placement {
+    return this.#depth(run) > 1 ? { ...placement, lane: this.#deps.random.id() } : placement;
+  }
+
+  /** Yields the queued runs that join a lane. Call it after planning, and `hold` each run before taking the next. */
+  *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: Placement }, void> {
+    const { scheduler, demands, clock } = this.#deps;
+    // An instance that comes before the queue needs a free CPU now and then.
+    const oldestMs = demands.lacksCapacity ? clock.monotonicMs() - BACKLOG_MS : Number.NEGATIVE_INFINITY;
+    this.#open = [...this.#lanes.values()].filter(({ openedAtMs }) => openedAtMs >= oldestMs);
+    const entries = queue[Symbol.iterator]();
+    try {
+      for (let isBlocked = false; this.#open.length > 0; ) {
+        const next: IteratorResult<Run> = entries.next(isBlocked);
+        if (next.done) return;
+        const placement = this.find(next.value);
+        isBlocked = placement === null;
+        if (placement !== null) yield { run: next.value, placement };
+        else {
+          const couldUse = scheduler.accepts(demandOf(next.value), ['static']);
+          this.#open = this.#open.filter((lane) => !couldUse(lane.placement));
+        }
+      }
+    } finally {
+      entries.return?.();
+    }
+  }
+
+  /** The shortest open lane that has room for the run. */
+  find(run: Run): Placement | null {
+    const depth = this.#open.length === 0 ? 0 : this.#depth(run);
+    if (depth < 2) return null;
+    const { scheduler, kept, clock } = this.#deps;
+    const shape = shapeOf(run.spec);
+    const sinceMs = clock.monotonicMs() - STALLED_MS;
+    const accepts = scheduler.accepts(run.spec, ['static', 'soft', 'gate'], kept);
+    let best: Lane | undefined;
+    for (const lane of this.#open) {
+      const { runs, placement, progressAtMs } = lane;
+      if (runs.size === 0 || runs.size >= (best?.runs.size ?? depth)) continue;
+      if (lane.shape !== shape || progressAtMs < sinceMs) continue;
+      if (this.#waiting.of(placement.node) < MAX_WAITING_PER_NODE && accepts(placement)) best = lane;
+    }
+    return best?.placement ?? null;
+  }
+
+  /** Counts a run in the lane of its placement. Returns false if the placement has no lane. */
+  hold(spec: Demand, { lane: id, node, domain, ways }: Placement, isCommitted: boolean): boolean {
+    if (id === undefined) return false;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const lane: Lane = this.#lanes.get(id) ?? {
+      demand: { ...spec, id },
+      placement: { node, domain, ways, lane: id },
+      shape: shapeOf(spec),
+      runs: new Set(),
+      committed: new Set(),
+      openedAtMs: nowMs,
+      progressAtMs: nowMs,
+      reservation: null,
+    };
+    this.#lanes.set(id, lane);
+    this.#laneOfRun.set(spec.id, lane);
+    lane.runs.add(spec.id);
+    if (isCommitted) lane.committed.add(spec.id);
+    this.#reserve(lane);
+    return true;
+  }
+
+  release(runId: string): void {
+    const lane = this.#laneOfRun.get(runId);
+    if (lane === undefined) return;
+    this.#laneOfRun.delete(runId);
+    lane.runs.delete(runId);
+    lane.committed.delete(runId);
+    if (lane.runs.size > 0) {
+      this.#reserve(lane);
+      return;
+    }
+    this.#lanes.delete(lane.demand.id);
+    this.#deps.demands.unreserve(lane.demand.id);
+  }
+
+  /** The tables count a lane while it has a committed run. Otherwise it must be held as pending. */
+  #reserve(lane: Lane): void {
+    const { demand, placement, runs, committed } = lane;
+    this.#waiting.hold(demand.id, placement.node, runs.size - 1);
+    const reservation = committed.size > 0 ? 'committed' : 'pending';
+    if (reservation !== lane.reservation) this.#deps.demands.reserve(demand, placement, reservation);
+    lane.reservation = reservation;
+  }
+
+  /** How many such runs a lane may hold. Deadlines, preferences and speculation assume that a placed run starts at once. */
+  #depth({ spec, attempts }: Run): number {
+    const expectedMs = this.#expectedMs.get(spec.taskId);
+    if (expectedMs === undefined || attempts > 0 || spec.purpose !== 'run') return 0;
+    if (!supports(this.#deps.tables.featureLevel, 'pipelining')) return 0;
+    const { startByMs, finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
+    if ((startByMs ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
+    // A guarantee is sized and recorded for each placement.
+    if (spec.choice && !isBestEffort(spec)) return 0;
+    // File transfers are not part of the execution time.
+    if (inputs?.length || outputs?.length) return 0;
+    return Math.min(MAX_DEPTH, Math.floor(BACKLOG_MS / expectedMs));
+  }
+}
+
+/** Equal for runs that can use each other's reservation. */
+const shapeOf = (spec: Demand): string =>
+  `${spec.taskId} ${leastWays(spec)} ${spec.sensitive} ${spec.yields} ${constraintKey(spec)}`;

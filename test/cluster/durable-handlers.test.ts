@@ -1,0 +1,48 @@
+/** Fractional CPUs, per-instance concurrency and pipelined dispatch on a real daemon. */
+import assert from 'node:assert/strict';
+import { availableParallelism } from 'node:os';
+import { after, test } from 'node:test';
+import { TestCluster } from '../support/daemon-process.ts';
+import { eventually } from '../support/eventually.ts';
+import { FunctionUser } from '../support/function-user.ts';
+
+const cluster = await TestCluster.of(1, ['--rate-limit', 'none', '--llc', 'emulated']);
+const node = cluster.first;
+const user = new FunctionUser(node);
+after(async () => {
+  user[Symbol.dispose]();
+  await cluster[Symbol.asyncDispose]();
+});
+
+/** Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own. */
+async function expectEchoes(name: string, count: number): Promise<void> {
+  const echo = async (_: unknown, n: number): Promise<void> => {
+    const { json } = await node.post('/submit?wait=50', { function_name: name, parameters: { n } });
+    assert.deepEqual([json.state, json.result?.value], ['succeeded', n], JSON.stringify(json));
+  };
+  await Promise.all(Array.from({ length: count }, echo));
+}
+
+test('runs that share a handler process all execute at the same time', async () => {
+  const barrier = 'import threading\nbarrier = threading.Barrier(20)\n';
+  user.write({
+    'meet/app.py': `${barrier}def handler(event, context):\n    barrier.wait(40)\n    return event["n"]\n`,
+  });
+  await user.ok('deploy', 'meet', '--concurrency', '20');
+  await expectEchoes('meet', 20);
+});
+
+test('each run of a backlog gets its own result', async () => {
+  user.write({ 'echo/app.py': 'def handler(event, context):\n    return event["n"]\n' });
+  await user.ok('deploy', 'echo');
+  await expectEchoes('echo', 100);
+});
+
+test('ten runs with a tenth of a CPU fit on each CPU', async () => {
+  const count = 10 * Math.min(2, availableParallelism());
+  await node.upload('nap.sh', 'sleep 600', { cpus: '0.5' });
+  await user.ok('submit', 'nap', '--cpus', '0.1', '--array', `1-${count}`, '--detach');
+  const running = async () => (await node.get('/runs?state=running')).json;
+  await eventually(`${count} running runs`, async () => (await running()).total === count);
+  assert.equal((await running()).runs[0].cpus, 0.1);
+});

@@ -1,0 +1,74 @@
+/** Bursts of short handler runs during a storm, so that the master pipelines them, and the invariants of lanes. */
+import type { Cancel, Clock } from '../../../node/lib/ports.ts';
+import { isPlaced } from '../../../protocols/schema/run.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { Violation } from '../checker.ts';
+import type { Prng } from '../prng.ts';
+import type { WholeNode } from './node.ts';
+
+/** Without an idle timeout it has no resident process, so `SimulatedPrograms` executes it. */
+export const SHORT_TASK = handlerTask('short', { idleTimeoutMs: 0 });
+const BURST = 30;
+
+export class ShortRuns {
+  readonly #random: Prng;
+  readonly #nodes: () => readonly WholeNode[];
+  readonly #accepted: string[] = [];
+  #violation: Violation | null = null;
+
+  constructor(random: Prng, nodes: () => readonly WholeNode[]) {
+    this.#random = random;
+    this.#nodes = nodes;
+  }
+
+  start(clock: Clock): Cancel {
+    return clock.every(20, () => {
+      for (const node of this.#nodes()) {
+        this.#checkLanes(node);
+        if (node.master !== null && this.#random.chance(0.03))
+          for (let n = 0; n < BURST; n++) node.clock.run(() => void this.#submit(node));
+      }
+    });
+  }
+
+  /** Returns the number of runs that followed another in a lane. @throws Violation */
+  judge({ tables }: WholeNode): number {
+    if (this.#violation !== null) throw this.#violation;
+    const lanes = this.#accepted.flatMap((id) => {
+      const run = tables.run(id);
+      const stdout = run?.result?.stdout;
+      const isOwn = stdout?.kind === 'inline' && stdout.data.startsWith(`${id} ${run?.attempts} `);
+      const wasGivenUp = run?.state === 'lost' || (run?.state === 'failed' && run.deaths !== undefined);
+      if (!isOwn && !wasGivenUp && run?.state !== 'cancelled')
+        throw new Violation('every short run ends well', `${id} is ${run?.state}: ${run?.error}`);
+      return run?.assignment?.lane ?? [];
+    });
+    return lanes.length - new Set(lanes).size;
+  }
+
+  async #submit(node: WholeNode): Promise<void> {
+    const request = { parameters: '{"input_size":1}', secrets: [], maxSlowdown: null, idempotencyKey: null };
+    const answer = await node.master?.runs.submit({ ...request, functionName: SHORT_TASK.name });
+    if (!answer?.ok) return;
+    this.#accepted.push(answer.value.spec.id);
+    if (this.#random.chance(0.02)) await node.master?.cancel(answer.value.spec.id);
+  }
+
+  #checkLanes({ id, tables, capacity }: WholeNode): void {
+    for (const domain of capacity.domains) {
+      const placed = tables
+        .activeRuns()
+        .filter((run) => isPlaced(run) && run.assignment?.node === id && run.assignment.domain === domain.id);
+      const reservations = Map.groupBy(placed, ({ spec, assignment }) => assignment?.lane ?? spec.id);
+      if (reservations.size > domain.cpus.length)
+        this.#violation ??= new Violation('no CPU is allocated twice', `${reservations.size} on ${id}`);
+      for (const [lane, runs] of reservations) {
+        const executing = capacity.runs.filter(({ runId, attempt }) =>
+          runs.some((run) => run.spec.id === runId && run.attempts === attempt),
+        );
+        if (executing.length > 1)
+          this.#violation ??= new Violation('a lane executes one run at a time', lane);
+      }
+    }
+  }
+}
