@@ -1,0 +1,63 @@
+/** Programs as curves over the bytes of last-level cache that they occupy. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseHardware } from '../../../predictor/eval/hardware.ts';
+import { loadCounts } from '../../../predictor/eval/load.ts';
+import { expectedMisses } from '../../../predictor/onepass/counts.ts';
+
+export interface Program {
+  readonly name: string;
+  /** Cycles per instruction. */
+  readonly time: (bytes: number) => number;
+  /** Misses per cycle: how fast it inserts lines. */
+  readonly missRate: (bytes: number) => number;
+}
+
+/** Gains nothing from cache, and misses about as often as the heaviest programs measured on hardware. */
+export const STREAMER: Program = { name: 'streamer', time: () => 1, missRate: () => 0.03 };
+
+/** The median cost of an extra miss on the hardware curves. */
+const MISS_CYCLES = 11;
+/** Every program inserts some lines. */
+const LEAST_RATE = 1e-6;
+
+/** `cycles` and `misses` are per instruction, with 0, 1, 2, … times `stepBytes`. Both stay flat beyond the last point. */
+export function programOf(name: string, stepBytes: number, cycles: readonly number[], misses: readonly number[]): Program {
+  const [time, missed] = [interpolated(cycles, stepBytes), interpolated(misses, stepBytes)];
+  return { name, time, missRate: (bytes) => Math.max(LEAST_RATE, missed(bytes) / time(bytes)) };
+}
+
+/** More cache never hurts here, so a rise is taken for noise. */
+function interpolated(measured: readonly number[], stepBytes: number): (bytes: number) => number {
+  const values = measured.map((_, at) => Math.min(...measured.slice(0, at + 1)));
+  return (bytes) => {
+    const step = Math.min(bytes / stepBytes, values.length - 1);
+    const from = values[Math.floor(step)] ?? 0;
+    return from + ((values[Math.ceil(step)] ?? 0) - from) * (step % 1);
+  };
+}
+
+/** Reads PBBCache's metrics.csv, whose ways hold 2.5 MiB. Below one way, misses rise linearly to every LLC access. */
+export async function hardwarePrograms(path: string): Promise<Program[]> {
+  return parseHardware(await readFile(path, 'utf8')).map(({ name, cycles, misses, accesses }) => {
+    const [[time = 1], [missed = 0], [accessed = 0]] = [cycles, misses, accesses];
+    const extra = Math.max(0, accessed - missed);
+    return programOf(name, 2.5 * 2 ** 20, [time + MISS_CYCLES * extra, ...cycles], [missed + extra, ...misses]);
+  });
+}
+
+/** Each shipped function at its median input size, with its working set scaled from a 2 MiB cache to 32 MiB. */
+export async function shippedPrograms(): Promise<Program[]> {
+  const counts = await loadCounts(join(import.meta.dirname, '../../../predictor/data/curves.csv'));
+  const wayBytes = 2 ** 17;
+  return [...Map.groupBy(counts, ({ name }) => name)].flatMap(([name, sizes]) => {
+    const execution = sizes.toSorted((a, b) => a.inputSize - b.inputSize)[sizes.length >> 1];
+    if (execution === undefined) return [];
+    const { instructions, codeMisses, dataMisses } = execution;
+    const misses = Array.from(
+      { length: 33 },
+      (_, ways) => (ways === 0 ? codeMisses + dataMisses : expectedMisses(execution, { ways, wayBytes })) / instructions,
+    );
+    return programOf(name, 16 * wayBytes, misses.map((each) => 0.5 + MISS_CYCLES * each), misses);
+  });
+}

@@ -1,0 +1,38 @@
+/** The figures of a policy over one or more scenarios. */
+import type { Finished } from './simulate.ts';
+
+export interface Trial {
+  readonly runs: readonly Finished[];
+  /** The same arrivals without partitions. */
+  readonly reference: readonly Finished[];
+}
+
+export interface Summary {
+  readonly guarantees: number;
+  /** Guaranteed runs whose execution exceeded their target. Queueing is not counted. */
+  readonly violations: number;
+  /** The reference's makespan over the policy's: the geometric mean over the trials. */
+  readonly throughput: number;
+  readonly guaranteedWaitSeconds: number;
+  readonly bestEffortWaitSeconds: number;
+  readonly bestEffortSlowdown: number;
+}
+
+const mean = (values: readonly number[]): number => values.reduce((sum, each) => sum + each, 0) / values.length;
+const slowdown = ({ job, startMs, endMs }: Finished): number => (endMs - startMs) / job.workMs;
+const waitSeconds = ({ job, startMs }: Finished): number => (startMs - job.arrivalMs) / 1000;
+const makespan = (runs: readonly Finished[]): number => Math.max(...runs.map(({ endMs }) => endMs));
+
+export function summarize(trials: readonly Trial[]): Summary {
+  const all = trials.flatMap(({ runs }) => runs);
+  const guaranteed = all.filter(({ job }) => job.maxSlowdown !== null);
+  const bestEffort = all.filter(({ job }) => job.maxSlowdown === null);
+  return {
+    guarantees: guaranteed.length,
+    violations: guaranteed.filter((run) => slowdown(run) > (run.job.maxSlowdown ?? 1)).length,
+    throughput: Math.exp(mean(trials.map(({ runs, reference }) => Math.log(makespan(reference) / makespan(runs))))),
+    guaranteedWaitSeconds: mean(guaranteed.map(waitSeconds)),
+    bestEffortWaitSeconds: mean(bestEffort.map(waitSeconds)),
+    bestEffortSlowdown: mean(bestEffort.map(slowdown)),
+  };
+}
