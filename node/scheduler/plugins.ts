@@ -2,6 +2,7 @@
  * The placement rules, in order. The first filter that rejects a node is the reason recorded for it. An earlier soft
  * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
  */
+
 import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
 import { cpuCount, freeCpus, freeMemory, memorySize } from './filters/cpu-memory.ts';
@@ -12,6 +13,7 @@ import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
 import { affinity } from './scores/affinity.ts';
 import { bandwidth } from './scores/bandwidth.ts';
 import { idleCores } from './scores/idle-cores.ts';
+import { interference } from './scores/interference.ts';
 import { slowNodes } from './scores/slow-nodes.ts';
 import { spread } from './scores/spread.ts';
 import type { Filter, Score } from './types.ts';
@@ -43,5 +45,6 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   affinity,
   idleCores,
   spread,
+  interference,
   bandwidth,
 ];

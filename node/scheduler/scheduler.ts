@@ -18,6 +18,8 @@ const STARVATION_MS = 10_000;
 export interface SchedulerOptions {
   /** A demand that has waited this long is no longer overtaken everywhere. @default 10000 */
   readonly starvationMs?: number;
+  /** Codes of scores to leave out, so that a benchmark can measure their effect. */
+  readonly disabledScores?: readonly string[];
 }
 
 export class Scheduler implements Reserver {
@@ -27,11 +29,11 @@ export class Scheduler implements Reserver {
   readonly #stack: Stack;
   readonly #nameOf = (node: NodeId): string => this.#cluster.nameOf?.(node) ?? node;
 
-  constructor({ starvationMs = STARVATION_MS }: SchedulerOptions, cluster: ClusterView) {
+  constructor({ starvationMs = STARVATION_MS, disabledScores }: SchedulerOptions, cluster: ClusterView) {
     this.#starvationMs = starvationMs;
     this.#cluster = cluster;
     this.#resources = new ResourceReservations(cluster);
-    this.#stack = new Stack({ ...cluster, resources: this.#resources });
+    this.#stack = new Stack({ ...cluster, resources: this.#resources }, disabledScores);
   }
 
   reserve(demand: Demand, placement: Placement): void {

@@ -32,10 +32,12 @@ export class Stack {
 
   readonly #context: PluginContext;
 
-  constructor(context: PluginContext) {
+  constructor(context: PluginContext, disabledScores: readonly string[] = []) {
     this.#context = context;
     this.#filters = FILTERS.flatMap((plugin) => created(plugin, plugin.create(context)));
-    this.#scores = PLUGINS.filter(isScore).flatMap((plugin) => created(plugin, plugin.create(context)));
+    this.#scores = PLUGINS.filter(isScore)
+      .filter(({ code }) => !disabledScores.includes(code))
+      .flatMap((plugin) => created(plugin, plugin.create(context)));
     this.reservers = [...this.#filters, ...this.#scores].flatMap(({ reserver }) => reserver ?? []);
   }
 

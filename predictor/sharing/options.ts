@@ -23,6 +23,7 @@ these get done.
   --mixes     drawn for each scenario (default: 40)
   --folds     how often the model is trained, each time without the functions
               that it is asked about (default: 3)
+  --arrivals  simulate whole servers instead; see --arrivals --help
   --json      the figures as JSON
   --svg       draws throughput by the number of functions into this file`;
 

@@ -34,7 +34,7 @@ import { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits.ts';
 import { DequeueRate } from '../../scheduler/queue/dequeue-rate.ts';
 import { FairShare } from '../../scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../scheduler/queue/run-queue.ts';
-import { Scheduler } from '../../scheduler/scheduler.ts';
+import { Scheduler, type SchedulerOptions } from '../../scheduler/scheduler.ts';
 import type { ClusterView } from '../../scheduler/types.ts';
 import type { Placement } from '../../state/lent-ways.ts';
 import { createRun } from '../../state/run-lifecycle.ts';
@@ -108,7 +108,7 @@ export class SchedulingLoop {
   #pumpDue = false;
   #running = false;
 
-  constructor(options: AdmissionOptions, dependencies: SchedulingLoopDependencies) {
+  constructor(options: AdmissionOptions & SchedulerOptions, dependencies: SchedulingLoopDependencies) {
     this.#options = options;
     this.#deps = dependencies;
     this.#health = new NodeHealth(USUAL_INTERPRETERS, dependencies);
@@ -127,21 +127,18 @@ export class SchedulingLoop {
     this.#drain = new DequeueRate(dependencies.clock);
     this.#offers = new OfferCache({ ...dependencies, pending: this.#pending.lent });
     const { tables, board, clock, expected } = dependencies;
-    this.#scheduler = new Scheduler(
-      {},
-      {
-        clock,
-        expected,
-        health: this.#health,
-        poison: suspects,
-        nameOf: this.#nameOf,
-        offers: () => this.#offers.current(),
-        node: (id) => board.get(id)?.notice,
-        profiles: (taskId) => tables.profiles(taskId),
-        tenantWays: (demand) => this.#shares.wayRoom(tenantOf(demand)),
-        credit: (node) => this.#creditOf(node),
-      },
-    );
+    this.#scheduler = new Scheduler(options, {
+      clock,
+      expected,
+      health: this.#health,
+      poison: suspects,
+      nameOf: this.#nameOf,
+      offers: () => this.#offers.current(),
+      node: (id) => board.get(id)?.notice,
+      profiles: (taskId) => tables.profiles(taskId),
+      tenantWays: (demand) => this.#shares.wayRoom(tenantOf(demand)),
+      credit: (node) => this.#creditOf(node),
+    });
     this.#admission = new Admission(options, {
       tables,
       queued: () => this.queueLength(),

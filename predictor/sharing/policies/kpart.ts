@@ -37,18 +37,22 @@ export function divideAmong(clusters: readonly Cluster[], ways: number): Divisio
 }
 
 /** From a cluster for each function to one for all. */
-export function* clusterings(tenants: readonly Tenant[]): Generator<readonly Cluster[]> {
+export function* clusterings(tenants: readonly Pick<Tenant, 'workload'>[]): Generator<readonly Cluster[]> {
   let clusters: Cluster[] = tenants.map(({ workload }, member) => ({
     members: [member],
     misses: waitingAlone(workload),
   }));
+  const distances = new Map<Cluster, Map<Cluster, number>>();
   while (true) {
     yield clusters;
     if (clusters.length < 2) return;
     let nearest: { readonly pair: readonly [Cluster, Cluster]; readonly distance: number } | null = null;
     for (const [i, one] of clusters.entries()) {
+      const known = distances.get(one) ?? new Map<Cluster, number>();
+      distances.set(one, known);
       for (const other of clusters.slice(i + 1)) {
-        const distance = distanceOf(one.misses, other.misses);
+        const distance = known.get(other) ?? distanceOf(one.misses, other.misses);
+        known.set(other, distance);
         if (nearest === null || distance < nearest.distance) nearest = { pair: [one, other], distance };
       }
     }

@@ -22,7 +22,9 @@ function queueing(server: Server, divide: Divide, choose = leastLoaded): Policy 
     },
     partitions: () => {
       for (const job of waiting) {
-        const open = domains.filter(({ length }) => length < server.cores).sort((a, b) => a.length - b.length);
+        const open = domains
+          .filter(({ length }) => length < server.cores)
+          .sort((a, b) => a.length - b.length);
         if (open.length === 0) break;
         if (choose(job, open)?.push(job)) waiting.delete(job);
       }
@@ -31,7 +33,8 @@ function queueing(server: Server, divide: Divide, choose = leastLoaded): Policy 
   };
 }
 
-export const noPartitions: PolicyFactory = (server) => queueing(server, (jobs) => [{ jobs, ways: server.ways }]);
+export const noPartitions: PolicyFactory = (server) =>
+  queueing(server, (jobs) => [{ jobs, ways: server.ways }]);
 
 /** Guaranteed runs share half of the ways of each domain, and are balanced over the domains. */
 export const twoClasses: PolicyFactory = (server) =>
@@ -52,7 +55,8 @@ export const domainPerGuarantee: PolicyFactory = (server) =>
   queueing(
     server,
     (jobs) => [{ jobs, ways: server.ways }],
-    (job, open) => open.findLast((jobs) => (isGuaranteed(job) ? jobs.length === 0 : !jobs.some(isGuaranteed))),
+    (job, open) =>
+      open.findLast((jobs) => (isGuaranteed(job) ? jobs.length === 0 : !jobs.some(isGuaranteed))),
   );
 
 const KPART_PERIOD_MS = 1_000;
@@ -69,7 +73,9 @@ export const kpart: PolicyFactory = (server, clock) => {
     const members = Map.groupBy(jobs, (job) => {
       const own = plan.findIndex((each) => each.jobs.includes(job));
       if (own >= 0) return own;
-      const distances = plan.map((each) => Math.min(...each.jobs.map((other) => Math.abs(rate(other) - rate(job)))));
+      const distances = plan.map((each) =>
+        Math.min(...each.jobs.map((other) => Math.abs(rate(other) - rate(job)))),
+      );
       return distances.indexOf(Math.min(...distances));
     });
     return plan.map(({ ways }, at) => ({ ways, jobs: members.get(at) ?? [] }));
@@ -89,7 +95,13 @@ function bestClustering({ ways, wayBytes }: Server, jobs: readonly Job[]): reado
       jobs: jobs.filter((_, at) => each.members.includes(at)),
     }));
     const throughput = classes
-      .flatMap((each) => slowdownsIn(each.jobs.map(({ program }) => program), each.ways * wayBytes, ways * wayBytes))
+      .flatMap((each) =>
+        slowdownsIn(
+          each.jobs.map(({ program }) => program),
+          each.ways * wayBytes,
+          ways * wayBytes,
+        ),
+      )
       .reduce((sum, slowdown) => sum + 1 / slowdown, 0);
     if (throughput > best.throughput) best = { throughput, classes };
   }

@@ -22,7 +22,12 @@ const MISS_CYCLES = 11;
 const LEAST_RATE = 1e-6;
 
 /** `cycles` and `misses` are per instruction, with 0, 1, 2, … times `stepBytes`. Both stay flat beyond the last point. */
-export function programOf(name: string, stepBytes: number, cycles: readonly number[], misses: readonly number[]): Program {
+export function programOf(
+  name: string,
+  stepBytes: number,
+  cycles: readonly number[],
+  misses: readonly number[],
+): Program {
   const [time, missed] = [interpolated(cycles, stepBytes), interpolated(misses, stepBytes)];
   return { name, time, missRate: (bytes) => Math.max(LEAST_RATE, missed(bytes) / time(bytes)) };
 }
@@ -42,7 +47,12 @@ export async function hardwarePrograms(path: string): Promise<Program[]> {
   return parseHardware(await readFile(path, 'utf8')).map(({ name, cycles, misses, accesses }) => {
     const [[time = 1], [missed = 0], [accessed = 0]] = [cycles, misses, accesses];
     const extra = Math.max(0, accessed - missed);
-    return programOf(name, 2.5 * 2 ** 20, [time + MISS_CYCLES * extra, ...cycles], [missed + extra, ...misses]);
+    return programOf(
+      name,
+      2.5 * 2 ** 20,
+      [time + MISS_CYCLES * extra, ...cycles],
+      [missed + extra, ...misses],
+    );
   });
 }
 
@@ -56,8 +66,14 @@ export async function shippedPrograms(): Promise<Program[]> {
     const { instructions, codeMisses, dataMisses } = execution;
     const misses = Array.from(
       { length: 33 },
-      (_, ways) => (ways === 0 ? codeMisses + dataMisses : expectedMisses(execution, { ways, wayBytes })) / instructions,
+      (_, ways) =>
+        (ways === 0 ? codeMisses + dataMisses : expectedMisses(execution, { ways, wayBytes })) / instructions,
     );
-    return programOf(name, 16 * wayBytes, misses.map((each) => 0.5 + MISS_CYCLES * each), misses);
+    return programOf(
+      name,
+      16 * wayBytes,
+      misses.map((each) => 0.5 + MISS_CYCLES * each),
+      misses,
+    );
   });
 }

@@ -55,17 +55,31 @@ export interface Job {
 }
 
 /** Poisson arrivals. Only programs that are more than 5 % slower in 2 MiB than in 32 ask for a guarantee. */
-export function arrivalsOf({ server, load, streaming }: Scenario, programs: readonly Program[], seed: number): Job[] {
+export function arrivalsOf(
+  { server, load, streaming }: Scenario,
+  programs: readonly Program[],
+  seed: number,
+): Job[] {
   const random = prng(seed);
   const cores = server.domains * server.cores;
   const sensitive = programs.filter(({ time }) => time(2 * MIB) > 1.05 * time(32 * MIB));
-  if (sensitive.length === 0) throw new Error('no program is cache-sensitive, so none can ask for a guarantee');
+  if (sensitive.length === 0)
+    throw new Error('no program is cache-sensitive, so none can ask for a guarantee');
   let nowMs = 0;
   return Array.from({ length: RUNS_PER_CORE * cores }, (_, index) => {
     nowMs -= (Math.log(1 - random.next()) * MEAN_WORK_MS) / (load * cores);
-    const job = { id: `r${index}`, arrivalMs: Math.ceil(nowMs), workMs: MEAN_WORK_MS * (0.5 + random.next()) };
+    const job = {
+      id: `r${index}`,
+      arrivalMs: Math.ceil(nowMs),
+      workMs: MEAN_WORK_MS * (0.5 + random.next()),
+    };
     const kind = random.next();
-    if (kind < GUARANTEED_SHARE) return { ...job, program: random.pick(sensitive), maxSlowdown: random.pick(TARGETS) };
-    return { ...job, program: kind < GUARANTEED_SHARE + streaming ? STREAMER : random.pick(programs), maxSlowdown: null };
+    if (kind < GUARANTEED_SHARE)
+      return { ...job, program: random.pick(sensitive), maxSlowdown: random.pick(TARGETS) };
+    return {
+      ...job,
+      program: kind < GUARANTEED_SHARE + streaming ? STREAMER : random.pick(programs),
+      maxSlowdown: null,
+    };
   });
 }

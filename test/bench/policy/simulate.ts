@@ -18,7 +18,11 @@ export interface Policy {
   partitions(): readonly Partition[];
 }
 
-export type PolicyFactory = (server: Server, clock: EventClock, jobs: readonly Job[]) => Policy | Promise<Policy>;
+export type PolicyFactory = (
+  server: Server,
+  clock: EventClock,
+  jobs: readonly Job[],
+) => Policy | Promise<Policy>;
 
 export interface Finished {
   readonly job: Job;
@@ -31,7 +35,11 @@ const STEP_MS = 20;
 const STALL_MS = 60_000;
 
 /** @throws Error if the policy allocates more than the server has, or stalls */
-export async function simulate(server: Server, jobs: readonly Job[], create: PolicyFactory): Promise<Finished[]> {
+export async function simulate(
+  server: Server,
+  jobs: readonly Job[],
+  create: PolicyFactory,
+): Promise<Finished[]> {
   const clock = new EventClock(1_700_000_000_000);
   const policy = await create(server, clock, jobs);
   const coming = jobs.toReversed();

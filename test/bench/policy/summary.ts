@@ -18,7 +18,8 @@ export interface Summary {
   readonly bestEffortSlowdown: number;
 }
 
-const mean = (values: readonly number[]): number => values.reduce((sum, each) => sum + each, 0) / values.length;
+const mean = (values: readonly number[]): number =>
+  values.reduce((sum, each) => sum + each, 0) / values.length;
 const slowdown = ({ job, startMs, endMs }: Finished): number => (endMs - startMs) / job.workMs;
 const waitSeconds = ({ job, startMs }: Finished): number => (startMs - job.arrivalMs) / 1000;
 const makespan = (runs: readonly Finished[]): number => Math.max(...runs.map(({ endMs }) => endMs));
@@ -30,7 +31,9 @@ export function summarize(trials: readonly Trial[]): Summary {
   return {
     guarantees: guaranteed.length,
     violations: guaranteed.filter((run) => slowdown(run) > (run.job.maxSlowdown ?? 1)).length,
-    throughput: Math.exp(mean(trials.map(({ runs, reference }) => Math.log(makespan(reference) / makespan(runs))))),
+    throughput: Math.exp(
+      mean(trials.map(({ runs, reference }) => Math.log(makespan(reference) / makespan(runs)))),
+    ),
     guaranteedWaitSeconds: mean(guaranteed.map(waitSeconds)),
     bestEffortWaitSeconds: mean(bestEffort.map(waitSeconds)),
     bestEffortSlowdown: mean(bestEffort.map(slowdown)),

@@ -8,7 +8,10 @@ import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 /** One node and a handler with a known duration. At 30 ms a lane holds three runs. */
 async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
-  const rig = setUp({ queueLimit: 1000, nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }] });
+  const rig = setUp({
+    queueLimit: 1000,
+    nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }],
+  });
   const { apply, scheduler, tables, clock } = rig;
   apply({ type: 'feature-level', level, members: [NODE_A] });
   apply({ type: 'task-create', task: handlerTask('echo') });
@@ -145,5 +148,6 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   }
   const { runs, wayMs } = tables.tenants.account('heavy') ?? assert.fail();
   assert.ok(runs >= 70 && runs <= 80, `${runs} of 100 runs`);
-  assert.equal(Math.round(wayMs / runs / 4), 30);
+  // Each turn takes 30 ms, and 1 ms more in `end`.
+  assert.equal(Math.round(wayMs / runs / 4), 31);
 });

@@ -1,0 +1,35 @@
+/** The production partition manager on an emulated resctrl, or the accounting of a node without one. */
+import type { Clock } from '../../../node/lib/ports.ts';
+import { EmulatedResctrl } from '../../../node/llc/emulator/emulator.ts';
+import { PartitionManager } from '../../../node/llc/partitions/manager.ts';
+import type { Partitions } from '../../../node/llc/partitions/types.ts';
+import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
+import type { Topology } from '../../../node/llc/types.ts';
+import { SimulatedProcesses } from '../../resctrl/paper-machine.ts';
+import { silentLogger } from '../../support/silent-logger.ts';
+import { CLOSIDS, type Server } from './scenarios.ts';
+
+export const topologyOf = ({ domains, cores, ways, wayBytes }: Server): Topology => ({
+  source: 'sysfs',
+  cpuModel: 'simulated',
+  domains: Array.from({ length: domains }, (_, id) => ({
+    ...{ id, ways, wayBytes },
+    cpus: Array.from({ length: cores }, (_, core) => id * cores + core),
+  })),
+});
+
+export function partitionsOf(server: Server, isEnforced: boolean, clock: Clock): Partitions {
+  const topology = topologyOf(server);
+  if (!isEnforced) return new UnenforcedPartitions({ reason: 'no resctrl' }, { topology });
+  const machine = { ...server, domains: topology.domains, closids: CLOSIDS, rmids: null };
+  return new PartitionManager(
+    {},
+    {
+      ...{ topology, clock, nodeId: 'server', logger: silentLogger },
+      fs: new EmulatedResctrl({ machine }, { processes: new SimulatedProcesses(), clock }),
+      note: { load: async () => null, save: async () => {} },
+      threadsOf: async () => [],
+      listFamilies: async () => () => [],
+    },
+  );
+}
