@@ -77,7 +77,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ['allowed', `${explained.max_slowdown.toFixed(2)}x`],
   ];
   if (explained.expected_slowdown !== null && explained.at_most !== null) {
-    const atMost = `upper bound ${explained.at_most.toFixed(2)}x`;
+    const atMost = `${explained.at_most.toFixed(2)}x at p90`;
     pairs.push(['slowdown', `${explained.expected_slowdown.toFixed(2)}x expected, ${atMost}`]);
   }
   if (seconds !== null)

@@ -71,7 +71,7 @@ export function describeChoice(choice: NonNullable<Result['choice']>): string {
       : `${needed} needed`;
   const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${more})`;
   const by = model_version === null ? model : `${model} v${model_version}`;
-  return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${at_most.toFixed(2)}x at most, by ${by}`;
+  return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${at_most.toFixed(2)}x at p90, by ${by}`;
 }
 
 /** Empty where nothing was counted. */

@@ -1341,7 +1341,7 @@ export type Result = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It applies only if the ways are enforced. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
@@ -1419,7 +1419,7 @@ export type Run = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It applies only if the ways are enforced. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;
@@ -1515,7 +1515,7 @@ export type RunDetail = {
     ways: number;
     /** Expected slowdown with the requested ways, relative to the whole cache. */
     expected_slowdown: number;
-    /** The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true. */
+    /** The 90 % quantile of the slowdown in a partition of these ways. It applies only if the ways are enforced. */
     at_most: number;
     /** Maximum slowdown that the request allowed. */
     max_slowdown: number;

@@ -240,7 +240,7 @@ export const NODE_OPTIONS: readonly NodeOption[] = [
   option(
     'allowDial',
     'NETWORK',
-    'allow connections to members and webhooks in this normally blocked network (CIDR); repeatable',
+    'allow connections to members, webhooks and brokers in this normally blocked network (CIDR); repeatable',
     parseNetworks,
     { repeats: true },
   ),

@@ -118,7 +118,7 @@ function checkNetwork({ sandboxNetwork, allowNetwork, allowDial, builds }: NodeC
       'any function can request access to the network of this machine: remove --allow-network',
     );
   if (allowDial.length > 0) {
-    const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members or webhooks are there`;
+    const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members, webhooks or brokers are there`;
     return finding(what, 'missing', message);
   }
   const exception = builds ? '; dependency builds have network access unless --builds is off' : '';

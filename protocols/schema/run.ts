@@ -254,7 +254,7 @@ export const RunChoice = Type.Object(
     }),
     atMost: amount({
       description:
-        'The 90 % quantile of the slowdown in a partition of these ways. It bounds the run only if `guaranteed` is true.',
+        'The 90 % quantile of the slowdown in a partition of these ways. It applies only if the ways are enforced.',
     }),
     maxSlowdown: Type.Number({
       minimum: 1,

@@ -35,7 +35,7 @@ export type MemberRole = Value<typeof MemberRole>;
 export const SCOPES = ['read', 'submit', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
-    'Token permissions: read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks); admin (members, tenants, tokens, the audit log). Each scope includes those before it.',
+    'Token permissions: read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks, triggers); admin (members, tenants, tokens, the audit log). Each scope includes those before it.',
 });
 export type Scope = Value<typeof Scope>;
 

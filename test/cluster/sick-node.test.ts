@@ -98,7 +98,7 @@ test('a node for which there is no launcher runs programs as others do, and heal
     assert.notEqual(json.result.isolation.sandbox, 'launcher');
     const { status, troubles } = (await node.get('/healthz')).json;
     assert.equal(status, 'ok');
-    assert.match(troubles.join(), /more slowly: .*: no such machine$/);
+    assert.match(troubles.join(), /native launcher: .*: no such machine$/);
   } finally {
     await rm(place, { recursive: true });
   }

@@ -168,7 +168,11 @@ const ExplanationBody = named('Explanation', {
   ),
   why: Type.String(),
   expected_slowdown: nullable(Type.Number()),
-  at_most: nullable(Type.Number({ description: 'Upper bound of the predicted slowdown.' })),
+  at_most: nullable(
+    Type.Number({
+      description: 'The 90 % quantile of the predicted slowdown. It applies only if the ways are enforced.',
+    }),
+  ),
   max_slowdown: Type.Number(),
   generosity: Type.Number(),
   cache: Type.Object(

@@ -80,7 +80,7 @@ describe('run', () => {
     );
     assert.match(
       stderr,
-      /\nfsched: 4 ways \(3 needed\) for 1\.05x: 1\.01x expected, 1\.03x at most, by fsched v2\n/,
+      /\nfsched: 4 ways \(3 needed\) for 1\.05x: 1\.01x expected, 1\.03x at p90, by fsched v2\n/,
     );
     assert.equal(JSON.parse(seen.at(-1)?.body ?? '').max_slowdown, 1.2);
     for (const wrong of ['0.9', '101', 'x', '-1', '1e1']) {

@@ -54,7 +54,7 @@ for (const [name, read] of READERS) {
       await assert.rejects(read(lonely, { patienceMs: 60 }), /timed out waiting/);
       const silent = fifo();
       const writer = spawn('sh', ['-c', 'exec 3<>"$1"; exec sleep 60', 'sh', silent]);
-      await assert.rejects(read(silent, { patienceMs: 300 }), /in time/);
+      await assert.rejects(read(silent, { patienceMs: 300 }), /timed out/);
       writer.kill();
     });
 

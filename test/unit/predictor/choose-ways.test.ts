@@ -68,7 +68,7 @@ describe('chooseWays', () => {
       chooseWays(sure(slope(1.15)), { price: -0.01 }).why,
       /5 more save at least 1 % of its time each/,
     );
-    assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % likely not\)/);
+    assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 
   test('never takes fewer ways than are needed, never more than there are, and never more for a higher price', () => {

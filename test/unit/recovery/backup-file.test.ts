@@ -56,7 +56,7 @@ describe('refused is', () => {
     const bytes = await whole();
     for (let length = 0; length < bytes.length; length += 1)
       await refuses(bytes.subarray(0, length), undefined, `after ${length} bytes`);
-    await refuses(bytes.subarray(0, -1), /truncated \(it ends in the middle\)/);
+    await refuses(bytes.subarray(0, -1), /truncated \(unexpected end of file\)/);
   });
 
   test('what has one byte changed, whichever', async () => {
@@ -75,10 +75,10 @@ describe('refused is', () => {
       size: 1,
       content: inPieces(Buffer.from('x')),
     };
-    await refuses(await bytesOf(backupOf(tables, files, [other])), /the file e3b0c442\w+ is another/);
+    await refuses(await bytesOf(backupOf(tables, files, [other])), /checksum mismatch.* e3b0c442/);
     await refuses(Buffer.concat([await whole(), Buffer.from('x')]), /trailing data/);
     await refuses(Buffer.from('SQLite format 3\0 and so on'), /not a backup/);
-    await refuses(Buffer.from('fsched'), /no backup/);
+    await refuses(Buffer.from('fsched'), /not a backup/);
   });
 
   test('one of a later version, in its form or in its rows', async () => {

@@ -273,7 +273,7 @@ describe('BlobStore', () => {
     await damage('one');
     assert.match(
       shelf.store.trouble ?? '',
-      /^a stored file was damaged and dropped, last at 2023-.*Z: see who/,
+      /^a stored file was damaged and dropped, last at 2023-.*Z: check what/,
     );
     await damage('two');
     assert.match(shelf.store.trouble ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);

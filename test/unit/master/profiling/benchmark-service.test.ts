@@ -224,7 +224,7 @@ describe('nothing is kept, and a sentence says why,', () => {
   test('when the profiler that was named cannot run it, or is nowhere', async () => {
     const bench = new Bench();
     bench.carryOut = (measure) => (measure ? { state: 'timed_out', error: 'Too slow.' } : {});
-    await refused(bench, 'UNPROCESSABLE', /not by cachegrind.*timed out/, { profiler: 'cachegrind' });
+    await refused(bench, 'UNPROCESSABLE', /not under cachegrind.*timed out/, { profiler: 'cachegrind' });
     const none = /resctrl now; .*: cachegrind, wallclock/;
     await refused(new Bench(), 'UNPROCESSABLE', none, { profiler: 'resctrl' });
   });

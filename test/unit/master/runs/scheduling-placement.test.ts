@@ -42,7 +42,7 @@ describe('memory and CPUs that a run needs', () => {
     for (const run of [memory('r1', 5), memory('r2', 5), memory('r3', 4)]) await scheduler.admit(run);
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, 'queued', NODE_A]);
     const waits = scheduler.waitOf(bench.tables.run('r2') as never);
-    assert.match(waits?.why ?? '', /needs 1 ways and a CPU and 5 GiB of memory, .* and 0 B of memory free/);
+    assert.match(waits?.why ?? '', /needs 1 ways and a CPU and 5 GiB of memory.* and 0 B of memory free/);
     apply(finish('r1'));
     await settled();
     scheduler.pump();
@@ -208,7 +208,7 @@ describe('a node that says that it lacks an interpreter', () => {
     assert.match(scheduler.trouble ?? '', /^b can't start ruby, and others can: /);
     await place(ruby);
     assert.match(await place(ruby), /LLC domain 0 of a, has 0 ways/);
-    assert.match(await place({ ways: 16 }), /^b had room/);
+    assert.match(await place({ ways: 16 }), /^b had capacity/);
     apply(finish('r4'));
     board.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
     scheduler.pump();
@@ -226,7 +226,7 @@ describe('a node that says that it lacks an interpreter', () => {
 
   test('gets those that can go nowhere else: they fail there and say why, rather than wait for ever', async () => {
     const { place } = named({}, { missingInterpreters: ['ruby'] });
-    assert.match(await place({ ...ruby, requires: ['b'] }), /^b had room/);
+    assert.match(await place({ ...ruby, requires: ['b'] }), /^b had capacity/);
   });
 });
 
@@ -238,7 +238,7 @@ test('runs that move much memory with their ways go apart, and others fill one n
   ];
   apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, points }) });
   await place({ prefers: ['a'] });
-  assert.match(await place({ ways: 4 }), /^a had room/);
+  assert.match(await place({ ways: 4 }), /^a had capacity/);
   assert.equal(await place(), 'b had capacity for it; a had more memory traffic');
   await place({ prefers: ['a'] });
   for (const id of ['r1', 'r4']) apply(finish(id));

@@ -138,7 +138,7 @@ test('without its key nothing is sent unsigned; a run that is forgotten is given
   apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });
   await pass(10_000);
   assert.deepEqual([told(), left()], [[], 0]);
-  assert.match(tables.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /forgotten/);
+  assert.match(tables.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /expired/);
 });
 
 test('a webhook that is deleted during a backlog gets no further requests', async () => {

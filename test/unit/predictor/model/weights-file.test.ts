@@ -41,7 +41,10 @@ describe('a weights file', () => {
     const bytes = encodeWeights(weights);
     bytes.set(new TextEncoder().encode('FSCHEDW2'));
     const decoded = decodeWeights(bytes);
-    assert.ok(!decoded.ok && /no weights file of this version/.test(decoded.error), JSON.stringify(decoded));
+    assert.ok(
+      !decoded.ok && /not a weights file of this version/.test(decoded.error),
+      JSON.stringify(decoded),
+    );
   });
 
   test('with more layers or networks than any model has is refused, small as it may be', () => {
