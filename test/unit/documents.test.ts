@@ -38,3 +38,12 @@ test('links of the documents lead to files and headings that are there', () => {
 test('the navigation of the site leads to each document', () => {
   assert.deepEqual([...NAVIGATED].sort(), globSync(DOCUMENTS, { cwd: ROOT }).sort());
 });
+
+test('CONTRIBUTING names existing paths and every module of node/', () => {
+  const text = readFileSync(join(ROOT, 'CONTRIBUTING.md'), 'utf8');
+  const paths: string[] =
+    text.match(/(?<=`)(node|protocols|predictor|cli|client|test)\/[\w./-]*(?=`)/g) ?? [];
+  const missing = paths.filter((path) => !existsSync(join(ROOT, path)));
+  const unlisted = globSync('node/*/', { cwd: ROOT }).filter((module) => !paths.includes(`${module}/`));
+  assert.deepEqual({ missing, unlisted }, { missing: [], unlisted: [] });
+});
