@@ -92,6 +92,8 @@ export const NAVIGATION: readonly Group[] = [
   }),
   groupOf('Internals', {
     Architecture: 'docs/architecture.md',
+    Consensus: 'docs/consensus.md',
+    'Failure handling': 'docs/failures.md',
     Benchmarks: 'docs/benchmarks.md',
     Libraries: 'docs/libraries.md',
   }),

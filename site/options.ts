@@ -6,17 +6,17 @@ import type { GeneratedPage } from './stage.ts';
 
 const isLive = ({ key }: NodeOption): boolean => (LIVE_OPTIONS as readonly string[]).includes(key);
 
-const HEAD = `# Options of a node
+const HEAD = `# Node options
 
-Each is a flag of \`fsched start\`, a variable and a key of the [configuration file](/operations.md#as-a-service): \`--data-dir\`, \`FSCHED_DATA_DIR\`, \`"dataDir"\`. Flags win over
-variables, and these over the file. What is marked **reload** is taken over at SIGHUP, the rest at the next start. [Tuning](/tuning.md) says when to change what.`;
+Each option is a flag of \`fsched start\`, a variable and a key of the [configuration file](/installation.md#configuration): \`--data-dir\`, \`FSCHED_DATA_DIR\`, \`"dataDir"\`. Flags override
+variables, which override the file. SIGHUP applies the options marked **reload**; the others need a restart. See also [tuning](/tuning.md).`;
 
 export const optionsPage = (): GeneratedPage => ({
   group: 'Operate',
   title: 'Options',
   page: 'options.md',
   text: `${HEAD}\n\n${tableOf(
-    ['flag', 'default', 'what it is'],
+    ['Flag', 'Default', 'Description'],
     NODE_OPTIONS.map((option) => [
       plain(`\`${option.flag} ${option.value}\``),
       plain(option.default ?? ''),

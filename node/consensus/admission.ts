@@ -14,7 +14,7 @@
  * it removes may be the only one that can be elected (`mayCampaign`).
  *
  * SAFETY. All that Raft proves is proved of voters that keep the rules. Who was never made a voter has no way here to a
- * log, a term, a vote or a leader's timer. A voter that lies is another matter (docs/architecture.md).
+ * log, a term, a vote or a leader's timer. A voter that lies is another matter (docs/consensus.md).
  *
  * LIVENESS. A node whose log is behind may not know a voter that was made since, and that voter may lead, or be the
  * only one that can. So a node that finds no leader asks those it knows (`askForVoters`), and believes who names a later

@@ -24,7 +24,7 @@ export function wordsOf(schema: Schema): string {
   if (schema.enum) return schema.enum.map((value) => `\`${value}\``).join(', ');
   if (anyOf) return [...new Set(anyOf.map(wordsOf))].join(' or ');
   if (items) return `list: ${wordsOf(items)}`;
-  if (others) return `object of names, and for each: ${wordsOf(others)}`;
+  if (others) return `map of ${wordsOf(others)}`;
   if (schema.format === 'date-time') return 'time';
   if (schema.format === 'binary') return 'file';
   return WORDS[type ?? ''] ?? 'any JSON';
@@ -52,7 +52,7 @@ function insideOf(schema: Schema): readonly [suffix: string, schema: Schema] | n
 function rowsOf({ properties = {}, required = [] }: Schema, marksNeeded: boolean, prefix = ''): string[][] {
   return Object.entries(properties).flatMap(([name, schema]) => {
     const inside = insideOf(schema);
-    const needed = marksNeeded && required.includes(name) ? ' (needed)' : '';
+    const needed = marksNeeded && required.includes(name) ? ' (required)' : '';
     const told = [
       schema.description ?? '',
       schema.default === undefined ? '' : `Default: ${JSON.stringify(schema.default)}.`,
@@ -67,5 +67,5 @@ function rowsOf({ properties = {}, required = [] }: Schema, marksNeeded: boolean
 /** @param marksNeeded whether the reader has to write it, and so to know which fields may be left out */
 export function fieldsOf(schema: Schema, marksNeeded: boolean): string {
   if (!schema.properties) return `${wordsOf(schema)}.`;
-  return tableOf(['field', 'value', 'what it is'], rowsOf(schema, marksNeeded));
+  return tableOf(['field', 'value', 'description'], rowsOf(schema, marksNeeded));
 }

@@ -71,17 +71,17 @@ export function sectionOf(endpoint: Endpoint, { components }: OpenApiDocument): 
       ? []
       : [
           tableOf(
-            ['parameter', 'value', 'what it is'],
+            ['parameter', 'value', 'description'],
             parameters.map(({ name, in: place, required, schema, description: told = '' }) => [
-              `\`${name}\`${required ? ' (needed)' : ''}, ${place}`,
+              `\`${name}\`${required ? ' (required)' : ''}, ${place}`,
               wordsOf(schema),
               plain(told),
             ]),
           ),
         ]),
-    ...(shape === undefined ? [] : ['The body:', fieldsOf(shape, true)]),
+    ...(shape === undefined ? [] : ['Request body:', fieldsOf(shape, true)]),
     ...answers.filter((answer) => !isRefusal(answer)).map(answerOf),
-    `May refuse with ${answers
+    `Errors: ${answers
       .filter(isRefusal)
       .map(([status]) => `${status} ${codesOf(status)}`)
       .join(' · ')}`,

@@ -6,9 +6,9 @@ import { sectionOf } from './operation.ts';
 
 const capital = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
-const HOW = `\`$API\` is the address of any node, such as \`http://127.0.0.1:8200\`. Where it asks for a token, add
-\`-H "Authorization: Bearer $TOKEN"\`; [who needs one, and what a scope may](/rest.md).
-Each endpoint lists the statuses by which it may refuse; where one has several codes, [errors](/errors.md) says which comes when.`;
+const HOW = `\`$API\` is the address of any node, such as \`http://127.0.0.1:8200\`. If it needs a token, add
+\`-H "Authorization: Bearer $TOKEN"\`; see [authentication](/authentication.md).
+[Errors](/errors.md) explains the error codes.`;
 
 export function restPages(document: OpenApiDocument): readonly GeneratedPage[] {
   const endpoints = Object.entries(document.paths).flatMap(([path, item]) =>
@@ -37,6 +37,6 @@ function typesPage({ components }: OpenApiDocument): GeneratedPage {
     group: 'REST',
     title: 'Types',
     page: 'rest/types.md',
-    text: ['# REST: types', 'What requests and answers are made of.', ...sections].join('\n\n'),
+    text: ['# REST: types', 'The types used in requests and responses.', ...sections].join('\n\n'),
   };
 }

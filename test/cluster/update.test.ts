@@ -1,5 +1,5 @@
 /**
- * A cluster that is updated one node after the other, as docs/operations.md has it. It needs the program of an older
+ * A cluster that is updated one node after the other, as docs/compatibility.md has it. It needs the program of an older
  * version, which there is where somebody built one:
  *
  *     git worktree add ../older 6155459 && ln -s "$PWD/node_modules" ../older/

@@ -96,7 +96,7 @@ const kill: Scenario = {
   },
 };
 
-/** As `docs/operations.md` says: one node after the other, the master last. */
+/** As `docs/compatibility.md` says: one node after the other, the master last. */
 const rolling: Scenario = {
   title: 'rolling restart; planned stop of the master',
   tryOut: null,

@@ -11,7 +11,7 @@
  *     lying voter      anything at all
  *     silent           hears all, and never says a word: no harm is meant
  *
- * What holds against whom stands in docs/architecture.md; `Simulation` checks that.
+ * What holds against whom stands in docs/consensus.md; `Simulation` checks that.
  */
 import { quorum } from '../../node/consensus/configuration.ts';
 import type { Message, MessageBody } from '../../node/consensus/messages.ts';
