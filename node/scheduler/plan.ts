@@ -1,8 +1,9 @@
 /** One pass over a queue: which waiting demands start now, and where. */
+
 import type { Placement } from '../state/lent-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
-import { keyOf } from './capacity/offers.ts';
 import { type Demand, demandOf, type Queued } from './demand.ts';
+import { keptKey } from './filters/basic.ts';
 import { overcommit } from './overcommit.ts';
 import { select } from './select.ts';
 import {
@@ -41,7 +42,7 @@ const DOMAINS_PER_KEPT = 16;
 
 /**
  * Yields each entry that starts, in queue order, and subtracts it from `offers`. Entries that fit overtake one that does
- * not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing behind it starts
+ * not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing that would delay it starts
  * there. The queue is not read while the cluster is full.
  * @param starvingBeforeMs demands created at or before this time are starving
  */
@@ -79,7 +80,7 @@ export function* planQueue<T extends Queued>(
       if (demand.pinnedTo === null && kept.size >= mostKept) continue;
       const nearest = offers.nearest(demand, passing(filters, 'static', 'soft', 'gate'));
       if (nearest === null) continue;
-      kept.add(keyOf(nearest));
+      kept.add(keptKey(demand, nearest));
       // Equivalent demands may be starving too.
       verdict = false;
     }

@@ -38,7 +38,7 @@ export interface PluginContext extends ClusterView {
 export type Accepts = (domain: DomainOffer) => boolean;
 /** Lower is better, and 0 is ideal. */
 export type Cost = (domain: DomainOffer) => number;
-/** Domains that are being emptied for starving demands, by `keyOf`. */
+/** Domains that are being emptied for starving demands, by `keptKey`. */
 export type Kept = ReadonlySet<string>;
 
 export interface Reserver {

@@ -1,6 +1,10 @@
 /** Filters that keep no state. */
+
 import type { NodeId } from '../../consensus/types.ts';
+import { isAlone } from '../../state/lent-ways.ts';
+import type { DomainOffer } from '../capacity/offers.ts';
 import { isFit, keyOf, rangeOn } from '../capacity/offers.ts';
+import { type Demand, isBestEffort } from '../demand.ts';
 import type { Accepts, Filter } from '../types.ts';
 
 /** Rejects the given nodes; null if there are none. */
@@ -46,12 +50,28 @@ export const freeWays: Filter = {
   create: () => ({ prepare: (demand) => (domain) => isFit(domain, demand, rangeOn(domain, demand).least) }),
 };
 
+const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
+
+/**
+ * What a starving demand reserves. While other guarantees are in its way, it reserves only the domain's ways: best-effort
+ * work gives its ways back, so it may keep the CPUs busy. If the demand still does not fit then, it reserves the domain.
+ */
+export function keptKey(demand: Demand, domain: DomainOffer): string {
+  const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;
+  return needsOnlyWays && domain.sharesPartitions && (domain.dedicated ?? 0) > 0
+    ? waysKey(domain)
+    : keyOf(domain);
+}
+
 export const starvation: Filter = {
   kind: 'gate',
   code: 'starvation',
   text: 'was reserved for a run that had waited long',
   create: () => ({
-    prepare: (_demand, kept) => (kept.size === 0 ? null : (domain) => !kept.has(keyOf(domain))),
+    prepare: (demand, kept) =>
+      kept.size === 0
+        ? null
+        : (domain) => !kept.has(keyOf(domain)) && (isBestEffort(demand) || !kept.has(waysKey(domain))),
   }),
 };
 

@@ -55,6 +55,8 @@ export const fsched =
 
     const partitions = partitionsOf(server, isEnforced, clock);
     await partitions.start();
+    // A run without a mask stays in the root group, which has only the system's reserve if ways are enforced.
+    const unallocated = 2 ** server.ways - (isEnforced ? 2 ** (server.ways - SYSTEM_WAYS) : 1);
     const byId = new Map(jobs.map((job) => [job.id, job]));
     const leases = new Map<Job, Lease>();
     const call: Mesh['call'] = async (_node, request) => {
@@ -68,7 +70,15 @@ export const fsched =
     const gossip = (): void => {
       const capacity = describeCapacity(topologyOf(server), partitions);
       const cpus = server.domains * server.cores;
-      board.hear(noticeOf(NODE, { ...capacity, cpus, sequence: clock.monotonicMs() }));
+      board.hear(
+        noticeOf(NODE, {
+          ...capacity,
+          cpus,
+          featureLevel: SUPPORTED_LEVEL,
+          enforcement: isEnforced ? 'enforced' : 'unenforced',
+          sequence: clock.monotonicMs(),
+        }),
+      );
     };
     gossip();
     clock.every(GOSSIP_MS, gossip);
@@ -112,15 +122,15 @@ export const fsched =
         const end = { state: 'succeeded', result: null, error: null, atMs: clock.nowMs() } as const;
         assert.ok(commit({ type: 'run-finish', runId: job.id, term: 1, attempt: lease.attempt, ...end }).ok);
       },
-      partitions: () => byMask(leases, server),
+      partitions: () => byMask(leases, unallocated),
     };
   };
 
 /** The contention model needs the masks of a domain to be equal or disjoint. */
-function byMask(leases: ReadonlyMap<Job, Lease>, { ways }: Server): Partition[] {
+function byMask(leases: ReadonlyMap<Job, Lease>, unallocated: number): Partition[] {
   return [...Map.groupBy(leases, ([, lease]) => lease.domain)].flatMap(([domain, own]) => {
     let used = 0;
-    return [...Map.groupBy(own, ([, lease]) => lease.mask ?? 2 ** ways - 1)].map(([mask, members]) => {
+    return [...Map.groupBy(own, ([, lease]) => lease.mask ?? unallocated)].map(([mask, members]) => {
       assert.equal(used & mask, 0, 'two masks overlap in part');
       used |= mask;
       return { domain, ways: popCount(mask), jobs: members.map(([job]) => job) };

@@ -192,3 +192,16 @@ describe('guaranteed runs', () => {
     assert.equal((await cluster(VM).admit(guaranteed(12))).state, 'assigned');
   });
 });
+
+test('a starving guarantee holds back later guarantees, but no best-effort run', async () => {
+  const { admit, end, tables, clock } = cluster(server(NODE_A, 4, [{}]));
+  await admit(guaranteed(12));
+  await admit({ ...guaranteed(12), createdAtMs: clock.nowMs() - 60_000 });
+  await clock.pass(500);
+  assert.deepEqual(
+    [(await admit({ ways: 1 })).state, (await admit(UNPROFILED)).state],
+    ['queued', 'assigned'],
+  );
+  end('r0');
+  assert.equal(tables.run('r1')?.state, 'assigned');
+});
