@@ -78,7 +78,7 @@ const openReport = (path: string): Promise<FileHandle> =>
 
 async function measure(seconds: number, options: Omit<TestbedOptions, 'signal'>): Promise<CacheReport> {
   const { openTestbed } = await import('../../node/selftest/testbed.ts');
-  const { testCache } = await import('../../node/selftest/cache-test.ts');
+  const { testCache } = await import('../../node/selftest/cache-experiment.ts');
   const { NeuralModel } = await import('../../predictor/model/neural-model.ts');
   const interrupt = new AbortController();
   await using stack = new AsyncDisposableStack();

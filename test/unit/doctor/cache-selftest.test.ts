@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeCacheReport } from '../../../cli/selftest-view.ts';
 import { medianInterval, usableCache } from '../../../node/selftest/analysis.ts';
-import { testCache } from '../../../node/selftest/cache-test.ts';
+import { testCache } from '../../../node/selftest/cache-experiment.ts';
 import type { Machine, Trial } from '../../../node/selftest/types.ts';
 import { NeuralModel } from '../../../predictor/model/neural-model.ts';
 
