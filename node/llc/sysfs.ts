@@ -26,7 +26,11 @@ export async function readCpus(sysfsRoot: string, allowed: readonly number[] | n
   const usable = (await listCpus(cpuRoot)).filter((cpu) => allowed === null || allowed.includes(cpu));
   return Promise.all(
     usable.map(async (id) => {
-      const siblings = await readCpuList(join(cpuRoot, `cpu${id}/topology/thread_siblings_list`));
+      const siblings = await readCpuSet(
+        join(cpuRoot, `cpu${id}/topology`),
+        'thread_siblings_list',
+        'thread_siblings',
+      );
       return { id, siblings: siblings.length > 0 ? siblings : [id], caches: await readCaches(cpuRoot, id) };
     }),
   );
@@ -36,11 +40,18 @@ export async function readCpus(sysfsRoot: string, allowed: readonly number[] | n
 export async function readNumaNodes(sysfsRoot: string): Promise<number[][]> {
   const root = join(sysfsRoot, 'devices/system/node');
   const names = (await readdir(root).catch(() => [])).filter((name) => /^node\d+$/.test(name));
-  const lists = await Promise.all(names.map((name) => readCpuList(join(root, name, 'cpulist'))));
+  const lists = await Promise.all(names.map((name) => readCpuSet(join(root, name), 'cpulist', 'cpumap')));
   return [...new Map(lists.filter((cpus) => cpus.length > 0).map((cpus) => [cpus.join(), cpus])).values()];
 }
 
-const readCpuList = async (path: string): Promise<number[]> => parseCpuList((await readText(path)) ?? '');
+/** Reads a CPU list or, if that file is missing, the equivalent hexadecimal mask. */
+async function readCpuSet(directory: string, listFile: string, maskFile: string): Promise<number[]> {
+  const list = await readText(join(directory, listFile));
+  if (list !== null) return parseCpuList(list);
+  const hex = (await readText(join(directory, maskFile)))?.trim().replaceAll(',', '') ?? '';
+  if (!/^[\da-f]+$/.test(hex)) return [];
+  return [...BigInt(`0x${hex}`).toString(2)].reverse().flatMap((bit, cpu) => (bit === '1' ? [cpu] : []));
+}
 
 /** Online CPUs, ascending. A CPU without an `online` file can't be taken offline. */
 async function listCpus(cpuRoot: string): Promise<number[]> {
@@ -63,13 +74,12 @@ async function readCache(directory: string, cpu: number): Promise<SysfsCache | n
   const read = (name: string) => readText(join(directory, name));
   const readNumber = async (name: string) => toNumber(await read(name));
   const numbers = ['level', 'id', 'ways_of_associativity', 'coherency_line_size', 'number_of_sets'];
-  const [[level = null, id = null, ways = null, line = null, sets = null], [type, shared, size]] =
-    await Promise.all([
-      Promise.all(numbers.map(readNumber)),
-      Promise.all(['type', 'shared_cpu_list', 'size'].map(read)),
-    ]);
+  const [[level = null, id = null, ways = null, line = null, sets = null], [type, size]] = await Promise.all([
+    Promise.all(numbers.map(readNumber)),
+    Promise.all(['type', 'size'].map(read)),
+  ]);
   if (level === null || type?.trim() === 'Instruction') return null;
-  const sharedBy = parseCpuList(shared ?? '');
+  const sharedBy = await readCpuSet(directory, 'shared_cpu_list', 'shared_cpu_map');
   const geometry = toGeometry(toBytes(size), ways, line, sets);
   return { level, id, sharedBy: sharedBy.length > 0 ? sharedBy : [cpu], geometry };
 }

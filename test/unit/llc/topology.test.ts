@@ -284,6 +284,17 @@ describe('server topologies', () => {
     );
   });
 
+  test('reads CPU masks where sysfs has no CPU lists', async () => {
+    await using machine = await FakeMachine.create({ allowed: '0-33' });
+    for (const cpu of [0, 1, 32, 33]) await machine.cpu(cpu, [], null);
+    await machine.write('sys/devices/system/node/node0/cpumap', '00000002,00000001');
+    await machine.write('sys/devices/system/node/node1/cpumap', '00000001,00000002');
+    assert.deepEqual(
+      (await machine.discover()).domains.map(({ cpus }) => cpus.join()),
+      ['0,33', '1,32'],
+    );
+  });
+
   test('detects MPAM from the firmware table and from resctrl', async () => {
     await using machine = await FakeMachine.create({ cpuinfo: 'CPU implementer\t: 0x41\n' });
     const roots = { procRoot: join(machine.root, 'proc'), sysfsRoot: join(machine.root, 'sys') };
