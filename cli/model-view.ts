@@ -76,8 +76,11 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ['why', explained.why],
     ['allowed', `${explained.max_slowdown.toFixed(2)}x`],
   ];
-  if (explained.expected_slowdown !== null && explained.at_most !== null) {
-    const atMost = `${explained.at_most.toFixed(2)}x at p90`;
+  if (explained.expected_slowdown !== null) {
+    const atMost =
+      explained.at_most === null
+        ? 'but partitions are not enforced'
+        : `${explained.at_most.toFixed(2)}x at p90`;
     pairs.push(['slowdown', `${explained.expected_slowdown.toFixed(2)}x expected, ${atMost}`]);
   }
   if (seconds !== null)
@@ -108,7 +111,7 @@ function describeEvidence({ measured }: Explanation): string {
   const parts = measured.map(({ input_size, profiler, origin, points, weight }) => {
     const what = origin === 'benchmark' ? profiler : profiler === 'run' ? 'runs with enforced ways' : 'runs';
     const counts = weight < 1 ? `, weight ${percent(weight)}` : '';
-    return `${plural(points.length, 'point')} at ${input_size} by ${what}${counts}`;
+    return `${plural(points.length, 'point')} at ${input_size} by ${what}${profiler === 'cachegrind' ? ' (simulated)' : ''}${counts}`;
   });
   return parts.join('; ') || 'nothing';
 }

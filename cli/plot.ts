@@ -1,7 +1,7 @@
 /** Draws how much slower a program is with fewer ways, in the characters of a terminal: as measured, as predicted. */
 import type { Explanation } from '../client/index.ts';
 import { quantileCurve } from '../predictor/choose-ways.ts';
-import { measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
+import { dotLabel, measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
 import type { Portrait } from '../predictor/onepass/portrait.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import { formatBytes } from './format.ts';
@@ -162,7 +162,7 @@ export function drawExplanation(explained: Explanation): readonly string[] {
 
   const counts = [1, ways, needed === null ? 1 : explained.ways, Math.round(ways / 2)];
   const legend = [
-    ...(dots.length > 0 ? [`${MARK.measured} measured`] : []),
+    ...(dots.length > 0 ? [`${MARK.measured} ${dotLabel(explained.measured)}`] : []),
     `${MARK.expected} expected`,
     ...(quantiles.length > 0 ? [`${MARK.band} 5 to 95 %`] : []),
     ...(needed === null ? [] : [`${MARK.chosen} chosen`]),

@@ -25,6 +25,7 @@ export function pastOf(run: Run): readonly PastRun[] {
     ...{ id: run.run_id, taskId: run.task_id, command: run.command, inputSize: run.input_size },
     ...{ parameters: null, droppedParameters: null, secrets: [], idempotencyKey: null, measure: null },
     ...{ purpose: run.purpose, mode: run.mode, pinnedTo: null, sensitive: true },
+    ...(run.best_effort && { yields: true as const }),
     ways: choice?.ways ?? ways,
     choice: choice && {
       ...{ needed: choice.needed, ways: choice.ways, expectedSlowdown: choice.expected_slowdown },

@@ -65,13 +65,10 @@ export function noteBinary(stream: string, base64: string | null | undefined): v
 /** In one line why a run wanted so many ways. */
 export function describeChoice(choice: NonNullable<Result['choice']>): string {
   const { needed, ways, expected_slowdown, at_most, max_slowdown, model, model_version } = choice;
-  const more =
-    ways < needed
-      ? `${needed} predicted, but capped because only wall time was measured`
-      : `${needed} needed`;
-  const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${more})`;
+  const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${needed} needed)`;
   const by = model_version === null ? model : `${model} v${model_version}`;
-  return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${at_most.toFixed(2)}x at p90, by ${by}`;
+  const bound = choice.guaranteed === true ? `${at_most.toFixed(2)}x at p90` : 'estimate only';
+  return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${bound}, by ${by}`;
 }
 
 /** Empty where nothing was counted. */

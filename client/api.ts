@@ -789,7 +789,7 @@ export type Explanation = {
   full_cache_seconds: number | null;
   /** True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time. */
   simulated?: boolean | undefined;
-  /** Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a prediction (mode INOP). */
+  /** Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a cache curve. */
   slowdown: Array<number>;
   /** Quantiles of the predicted slowdown. Empty if the method does not estimate uncertainty. */
   quantiles: Array<{
@@ -1347,6 +1347,8 @@ export type Result = {
     max_slowdown: number;
     model: string;
     model_version: number | null;
+    /** Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished. */
+    guaranteed?: boolean | undefined;
   } | null;
   state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
   error: string | null;
@@ -1425,7 +1427,11 @@ export type Run = {
     max_slowdown: number;
     model: string;
     model_version: number | null;
+    /** Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished. */
+    guaranteed?: boolean | undefined;
   } | null;
+  /** Whether the run shares ways instead of waiting for its own. */
+  best_effort?: boolean | undefined;
   state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
   time_limit_seconds: number;
   node: string | null;
@@ -1521,7 +1527,11 @@ export type RunDetail = {
     max_slowdown: number;
     model: string;
     model_version: number | null;
+    /** Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished. */
+    guaranteed?: boolean | undefined;
   } | null;
+  /** Whether the run shares ways instead of waiting for its own. */
+  best_effort?: boolean | undefined;
   state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
   time_limit_seconds: number;
   node: string | null;

@@ -1,6 +1,6 @@
 /** Draws an explained prediction as SVG: a figure that explains itself, in light and in dark. Pure. */
 import { quantileCurve } from './choose-ways.ts';
-import { type MeasuredDot, measuredDots } from './measured-dots.ts';
+import { dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
 import { escapeXml } from './svg-page.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from './types.ts';
 
@@ -145,9 +145,9 @@ function chosenLine(ways: number, { x }: Scale): string {
 const dotMark = ({ ways, slowdown, profiler }: MeasuredDot, { x, y }: Scale): string =>
   `<circle class="dot" r="4" cx="${x(Math.max(1, ways))}" cy="${y(Math.max(1, slowdown))}"><title>${escapeXml(profiler)}: ${Number(ways.toPrecision(3))} ways, ${slowdownLabel(slowdown)}</title></circle>`;
 
-function legend({ slowdown }: ExplainedPicture, hasDots: boolean, hasBand: boolean): string {
+function legend({ slowdown, curves }: ExplainedPicture, hasDots: boolean, hasBand: boolean): string {
   const entries = [
-    ...(hasDots ? [['<circle class="dot" r="4" cx="8" cy="-4"/>', 'measured'] as const] : []),
+    ...(hasDots ? [['<circle class="dot" r="4" cx="8" cy="-4"/>', dotLabel(curves)] as const] : []),
     ...(slowdown.length > 0 ? [['<path class="line" d="M0,-4L16,-4"/>', 'expected'] as const] : []),
     ...(hasBand ? [['<rect class="band" x="0" y="-10" width="16" height="12"/>', '5 to 95 %'] as const] : []),
   ];

@@ -45,3 +45,11 @@ export function slowdownAt(slowdown: readonly number[], ways: number): number {
   const high = slowdown[Math.ceil(at)] ?? low;
   return low + (at - Math.floor(at)) * (high - low);
 }
+
+/** The legend for the dots of these curves, which must not present a simulation as a measurement. */
+export function dotLabel(curves: readonly { readonly profiler?: string }[]): string {
+  if (!curves.some(({ profiler }) => profiler === 'cachegrind')) return 'measured';
+  return curves.some(({ profiler }) => profiler === 'resctrl' || profiler === 'run')
+    ? 'profiled'
+    : 'simulated';
+}

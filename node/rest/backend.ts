@@ -134,6 +134,8 @@ export interface Explanation {
   readonly maxSlowdown: number;
   readonly generosity: number;
   readonly geometry: CacheGeometry;
+  /** Whether partitions of that cache are enforced. */
+  readonly isEnforced: boolean;
   readonly curves: readonly MeasuredCurve[];
   readonly prediction: Prediction;
   readonly model: PredictorInfo;

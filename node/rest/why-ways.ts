@@ -1,17 +1,35 @@
-/** Why a run has so many ways, in words. Pure. */
-import type { Run } from '../../protocols/schema/run.ts';
+/** Reports why a run has its number of ways. Pure. */
+import type { Run, RunChoice } from '../../protocols/schema/run.ts';
 import { plural } from '../lib/format.ts';
+import { isBestEffort } from '../scheduler/demand.ts';
+
+/** The choice for the cache that the run got, and whether its bound was enforced. */
+export function reportedChoice({
+  spec,
+  assignment,
+  result,
+}: Run): (RunChoice & { readonly guaranteed: boolean }) | null {
+  const choice = assignment?.choice ?? spec.choice;
+  // Without a choice in the assignment, the ways may have been sized for another cache.
+  const hadWays = assignment?.choice !== undefined && assignment.ways >= assignment.choice.needed;
+  return (
+    choice && { ...choice, guaranteed: hadWays && !isBestEffort(spec) && result?.enforcement === 'enforced' }
+  );
+}
 
 /** A clause, which also tells what the run would have had alone; null: of a benchmark, which names its ways. */
 export function whyWays({ spec, assignment, result }: Run): string | null {
-  const { choice, sensitive, yields } = spec;
+  const { sensitive, yields } = spec;
+  const choice = assignment?.choice ?? spec.choice;
   if (spec.purpose !== 'run') return null;
   if (choice === null && !sensitive) return 'it reserves less than one CPU, so it uses the shared cache pool';
   if (spec.sizeGuess !== undefined) return 'its input size was guessed, so its cache need is unknown';
   if (choice === null) return 'its cache need is not known yet, so it gets an equal share';
   if (!sensitive) return 'it does not benefit from dedicated cache, so it uses the shared pool';
   const { needed, maxSlowdown, expectedSlowdown } = choice;
-  const enough = `${plural(needed, 'way')} ${needed === 1 ? 'keeps' : 'keep'} it within ${percent(maxSlowdown)} of its time with the whole cache`;
+  if (result?.enforcement === 'unenforced')
+    return `it is predicted to need ${plural(needed, 'way')}; its node enforced no partition, so no slowdown limit applied`;
+  const enough = `${result === null ? 'if enforced, ' : ''}${plural(needed, 'way')} ${needed === 1 ? 'keeps' : 'keep'} it within ${percent(maxSlowdown)} of its time with the whole cache`;
   if (assignment === null) return enough;
   const alone = `alone it would have had ${choice.ways} and been ${percent(expectedSlowdown)} slower than with the whole cache`;
   if (assignment.ways < needed) {

@@ -18,8 +18,12 @@ const TEXTS = new Map([
 ]);
 
 /** Why a run got its node. A record written below feature level 3 holds the text itself. */
-export const nodeReason = ({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): string | null =>
-  assignment?.explanation ? describeExplanation(assignment.explanation, spec) : (assignment?.reason ?? null);
+export function nodeReason({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): string | null {
+  if (assignment?.explanation) return describeExplanation(assignment.explanation, spec);
+  if (assignment?.lane !== undefined)
+    return 'no capacity was free, so it joined a lane: it reuses the reservation of an earlier short run of its function';
+  return assignment?.reason ?? null;
+}
 
 /** For example, "a had room for it; b, c had no CPU free". */
 export function describeExplanation({ node, code, others, omitted }: Explanation, demand: Demand): string {

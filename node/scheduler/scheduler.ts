@@ -53,7 +53,7 @@ export class Scheduler implements Reserver {
   }
 
   /** The choice of ways for the cache that a step got; null if the one made at submission will do. */
-  choiceOf({ demand, offers, placement }: Step): RunChoice | null {
+  choiceOf({ demand, offers, placement }: Pick<Step, 'demand' | 'offers' | 'placement'>): RunChoice | null {
     return demand.choice ? placedChoice(demand, offers.at(placement), placement.ways, this.#cluster) : null;
   }
 

@@ -52,9 +52,17 @@ export function placedChoice(
   const known = choice && expected?.(demand, cache);
   if (!choice || !known) return null;
   const needed = neededWays(known, choice.maxSlowdown);
-  if (isBestEffort(demand) && needed === choice.needed) return null;
-  const ways = demand.yields === true ? needed : granted;
+  const keepsWays = isBestEffort(demand) && needed === choice.needed;
+  const resized = demand.yields === true ? needed : granted;
+  const ways = keepsWays ? Math.min(choice.ways, cache.ways) : resized;
   const expectedSlowdown = known.believed.slowdown[ways - 1] ?? 1;
   const atMost = Math.max(expectedSlowdown, quantileCurve(known.believed, DEFAULT_CONFIDENCE)[ways - 1] ?? 1);
+  if (
+    keepsWays &&
+    ways === choice.ways &&
+    expectedSlowdown === choice.expectedSlowdown &&
+    atMost === choice.atMost
+  )
+    return null;
   return { ...choice, needed, ways, expectedSlowdown, atMost };
 }

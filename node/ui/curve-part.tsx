@@ -88,6 +88,9 @@ function Explained({ explained }: { readonly explained: Explanation }) {
             role="img"
             aria-label={`Slowdown with 1 to ${cache.ways} ways: ${why}`}
           />
+          {explained.measured.some(({ profiler }) => profiler === 'cachegrind') && (
+            <p class="soft">This curve is based on simulated times from valgrind.</p>
+          )}
           <details>
             <summary>Show as a table</summary>
             {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}

@@ -177,5 +177,6 @@ const chosenBecause = ({
   expected_slowdown: expected,
   at_most: atMost,
   max_slowdown: allowed,
+  guaranteed,
 }: NonNullable<RunDetail['choice']>): string =>
-  `${needed} needed for at most ${percent(allowed)} slowdown; ${percent(expected)} expected, upper bound ${percent(atMost)}`;
+  `${needed} needed for a slowdown target of ${percent(allowed)}; ${percent(expected)} expected, ${guaranteed ? `${percent(atMost)} at p90` : 'estimate only'}`;

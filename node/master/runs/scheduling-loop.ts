@@ -361,9 +361,13 @@ export class SchedulingLoop {
     this.#isSettled = false;
   }
 
-  #fenced(run: Run, placement: Placement): Assignment {
+  #fenced(run: Run, placement: Placement, offers = this.#offers.current()): Assignment {
+    const choice =
+      supports(this.#deps.tables.featureLevel, 'cachePlacement') &&
+      this.#scheduler.choiceOf({ demand: run.spec, offers, placement });
     return {
       ...placement,
+      ...(choice && { choice }),
       term: this.#deps.term(),
       attempt: run.attempts + 1,
       // The run may be of a master whose clock is ahead.
@@ -374,11 +378,8 @@ export class SchedulingLoop {
   #assignment(step: Step<Run>): Assignment {
     const { run, placement } = step;
     const explanation = this.#scheduler.explain(step);
-    const choice =
-      supports(this.#deps.tables.featureLevel, 'cachePlacement') && this.#scheduler.choiceOf(step);
     return {
-      ...this.#fenced(run, this.#pipeline.open(run, placement)),
-      ...(choice && { choice }),
+      ...this.#fenced(run, this.#pipeline.open(run, placement), step.offers),
       ...(supports(this.#deps.tables.featureLevel, 'reasonCodes')
         ? { explanation }
         : { reason: describeExplanation(explanation, run.spec) }),

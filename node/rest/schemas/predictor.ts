@@ -170,7 +170,8 @@ const ExplanationBody = named('Explanation', {
   expected_slowdown: nullable(Type.Number()),
   at_most: nullable(
     Type.Number({
-      description: 'The 90 % quantile of the predicted slowdown. It applies only if the ways are enforced.',
+      description:
+        'The 90 % quantile of the predicted slowdown. Null without a cache curve, or if partitions are not enforced.',
     }),
   ),
   max_slowdown: Type.Number(),
@@ -192,7 +193,7 @@ const ExplanationBody = named('Explanation', {
   ),
   slowdown: Type.Array(Type.Number(), {
     description:
-      'Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a prediction (mode INOP).',
+      'Expected slowdown for 1, 2, … ways, relative to the whole cache. Empty without a cache curve.',
   }),
   quantiles: Type.Array(Type.Object({ level: Type.Number(), slowdown: Type.Array(Type.Number()) }), {
     description: 'Quantiles of the predicted slowdown. Empty if the method does not estimate uncertainty.',
@@ -287,6 +288,9 @@ export const presentModel = (view: PredictorView): ModelJson => ({
   },
 });
 
+const qualifiedReason = ({ why, choice, isEnforced }: Explanation): string =>
+  choice === null || isEnforced ? why : `partitions are not enforced; if they were: ${why}`;
+
 export const presentExplanation = (explained: Explanation): ExplanationJson => ({
   task_id: explained.task.id,
   function: explained.task.name,
@@ -294,9 +298,9 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
   mode: explained.mode,
   ways: explained.ways,
   needed: explained.choice?.needed ?? null,
-  why: explained.why,
+  why: qualifiedReason(explained),
   expected_slowdown: explained.choice?.expected ?? null,
-  at_most: explained.choice?.atMost ?? null,
+  at_most: explained.isEnforced ? (explained.choice?.atMost ?? null) : null,
   max_slowdown: explained.maxSlowdown,
   generosity: explained.generosity,
   cache: { ways: explained.geometry.ways, way_bytes: explained.geometry.wayBytes },
@@ -329,11 +333,11 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
 });
 
 export function drawExplanation(explained: Explanation): string {
-  const { task, inputSize, geometry, prediction, choice, maxSlowdown, model, mode, ways, why } = explained;
+  const { task, inputSize, geometry, prediction, choice, maxSlowdown, model, mode, ways } = explained;
   const version = model.version === null ? '' : ` v${model.version}`;
   const picture: ExplainedPicture = {
     title: `${task.name} at input size ${inputSize}`,
-    subtitle: `${mode} by ${model.name}${version}: ${why}`,
+    subtitle: `${mode} by ${model.name}${version}: ${qualifiedReason(explained)}`,
     geometry,
     inputSize,
     curves: explained.curves,

@@ -17,10 +17,11 @@ import {
   RunState,
 } from '../../../protocols/schema/run.ts';
 import { TenantName, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isBestEffort } from '../../scheduler/demand.ts';
 import { nodeReason } from '../../scheduler/explanation-text.ts';
 import type { RunPage, RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { whyWays } from '../why-ways.ts';
+import { reportedChoice, whyWays } from '../why-ways.ts';
 import { AttemptJson, presentAttempt } from './attempts.ts';
 import { named, Timestamp } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
@@ -28,7 +29,23 @@ import { Products, presentProducts } from './products.ts';
 import { presentRunOptions, shownOptionFields } from './run-options.ts';
 import { namesOf, SecretNames } from './secrets.ts';
 
-const choice = jsonOf(nullable(RunChoice));
+const guaranteed = Type.Optional(
+  Type.Boolean({
+    description:
+      'Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished.',
+  }),
+);
+const choice = jsonOf(
+  nullable(
+    Type.Object(
+      { ...RunChoice.properties, guaranteed },
+      {
+        description:
+          'How the ways were chosen for the cache of the run. Null for benchmarks and for functions without a cache curve.',
+      },
+    ),
+  ),
+);
 const { pid, cpus } = jsonProperties(RunResult.properties);
 
 const Bytes = (stream: string) =>
@@ -163,6 +180,9 @@ const RunSummary = named('Run', {
   function_name: nullable(Type.String({ description: 'Function name. Null if the function was deleted.' })),
   ...jsonProperties({ taskId, purpose, mode, command, inputSize, measure, createdAtMs }),
   choice,
+  best_effort: Type.Optional(
+    Type.Boolean({ description: 'Whether the run shares ways instead of waiting for its own.' }),
+  ),
   state: jsonOf(RunState),
   time_limit_seconds: Type.Number(),
   node: nullable(Type.String()),
@@ -399,7 +419,8 @@ export const presentRun = ({ run, functionName }: RunPage['runs'][number]): RunS
   node: run.assignment?.node ?? null,
   domain: run.assignment?.domain ?? null,
   ways: run.assignment?.ways ?? run.spec.ways,
-  choice: toJson(run.spec.choice),
+  choice: toJson(reportedChoice(run)),
+  best_effort: isBestEffort(run.spec),
   measure: toJson(run.spec.measure),
   measurement: presentMeasurement(run.result?.measurement ?? null),
   secrets: namesOf(run.spec.secrets),
@@ -502,7 +523,7 @@ export function presentResult(view: RunView): ResultJson {
     bandwidth_percent: result?.bandwidthPercent ?? null,
     usual_ways: result?.usualWays ?? null,
     isolation: result?.isolation ?? null,
-    choice: toJson(spec.choice),
+    choice: toJson(reportedChoice(run)),
     state: run.state,
     error: run.error,
     attempts: run.attempts,

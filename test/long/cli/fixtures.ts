@@ -208,6 +208,7 @@ export const result: Result = {
     ways: 4,
     expected_slowdown: 1.012,
     at_most: 1.034,
+    guaranteed: true,
     max_slowdown: 1.05,
     model: 'fsched',
     model_version: 2,

@@ -44,11 +44,11 @@ describe('model', () => {
     );
     assert.equal(exitCode, 0);
     narrow(stdout);
-    assert.match(stdout, /● measured {3}━ expected {3}░ 5 to 95 % {3}│ chosen {3}╌ allowed/);
+    assert.match(stdout, /● profiled {3}━ expected {3}░ 5 to 95 % {3}│ chosen {3}╌ allowed/);
     assert.match(stdout, /^ways +3 of 4 × 1 MiB \(2 needed\)$/m);
     assert.match(
       stdout,
-      /^evidence +2 points at 1000 by cachegrind; 1 point at 1000 by runs with\s+enforced ways$/m,
+      /^evidence +2 points at 1000 by cachegrind \(simulated\); 1 point at 1000 by\s+runs\s+with\s+enforced ways$/m,
     );
     assert.match(stdout, /^miss cost +0\.3 times\D+12 runs\D+91 %/m);
     assert.equal(

@@ -123,7 +123,7 @@ test('the drawing has the band, the curve, the points, the choice and what is al
     `         └${'─'.repeat(13)}`,
     '          1   2   3   4  ways',
     '          1   2   3   4  MiB',
-    '          ● measured   ━ expected   ░ 5 to 95 %   │ chosen   ╌ allowed',
+    '          ● profiled   ━ expected   ░ 5 to 95 %   │ chosen   ╌ allowed',
   ]);
 });
 

@@ -72,3 +72,11 @@ test('what-if tells what another policy would have done, and to whom', async () 
   const { stdout } = await whatIf(['--policy', 'first-come'], flood);
   assert.match(stdout, /modest mean wait +1.00 s +1.00 s +3.00 s/);
 });
+
+test('what-if lets best-effort runs share ways', async () => {
+  const meanWait = async (isBestEffort: boolean) => {
+    const past = runs.map((each) => ({ ...each, choice: null, ways: 16, best_effort: isBestEffort }));
+    return JSON.parse((await whatIf(['--json'], past)).stdout).replayed.mean_wait_seconds;
+  };
+  assert.deepEqual([await meanWait(false), await meanWait(true)], [1.5, 0.5]);
+});

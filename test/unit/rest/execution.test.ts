@@ -244,6 +244,7 @@ test('a run shows why it got so many ways', async () => {
     ways: 4,
     expected_slowdown: 1.01,
     at_most: 1.03,
+    guaranteed: false,
     max_slowdown: 1.05,
     model: 'm',
     model_version: 2,

@@ -148,6 +148,7 @@ export const anExplanation: Explanation = {
   why: '2 of 4 ways',
   maxSlowdown: 1.05,
   generosity: -0.1,
+  isEnforced: true,
   geometry: { ways: 4, wayBytes: 1 << 20 },
   curves: [
     {

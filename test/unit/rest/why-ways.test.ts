@@ -21,7 +21,7 @@ test('why a run has so many ways is told in words, with what it would have had a
     const run = createRun(specOf({ choice, ways: 8, ...spec }), assignment);
     return whyWays({ ...run, result: result && resultOf(result) }) ?? '';
   };
-  assert.equal(why({}, 8), '8 ways keep it within 5 % of its time with the whole cache');
+  assert.equal(why({}, 8), 'if enforced, 8 ways keep it within 5 % of its time with the whole cache');
   assert.match(why({}, 10), /; 2 more were free and help it$/);
   assert.match(why({ yields: true }, 3), /too few .*started with fewer .*; alone \D+8\D+3.1 % slower/);
   assert.match(why({}, 6), /too few .*has the whole cache/);

@@ -1,15 +1,23 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nodeReason } from '../../../../node/scheduler/explanation-text.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
+/** The input size that has a curve, which needs two ways. */
+const PROFILED_SIZE = 77;
+
 /** One node and a handler with a known duration. At 30 ms a lane holds three runs. */
 async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
   const rig = setUp({
     queueLimit: 1000,
+    expected: ({ inputSize }) =>
+      inputSize === PROFILED_SIZE
+        ? { believed: { slowdown: [2, ...Array(15).fill(1)], quantiles: [] } }
+        : null,
     nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }],
   });
   const { apply, scheduler, tables, clock } = rig;
@@ -150,4 +158,23 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   assert.ok(runs >= 70 && runs <= 80, `${runs} of 100 runs`);
   // Each turn takes 30 ms, and 1 ms more in `end`.
   assert.equal(Math.round(wayMs / runs / 4), 31);
+});
+
+test('a run that joins a lane has a placement reason and the choice for that cache', async () => {
+  const { submit, tables } = await warmedUp();
+  const choice = {
+    needed: 4,
+    ways: 4,
+    expectedSlowdown: 1,
+    atMost: 1,
+    maxSlowdown: 1.05,
+    model: 'test',
+    modelVersion: null,
+  };
+  await submit('ab', { choice, yields: true, inputSize: PROFILED_SIZE });
+  const [first, joined] = [tables.run('a'), tables.run('b')];
+  assert.ok(first && joined);
+  assert.equal(joined.assignment?.choice?.needed, 2);
+  assert.doesNotMatch(nodeReason(first) ?? '', /lane/);
+  assert.match(nodeReason(joined) ?? '', /lane/);
 });

@@ -111,6 +111,11 @@ describe('best-effort runs', () => {
     assert.equal((await admit({ ways: 1 })).state, 'queued');
   });
 
+  test('record the slowdown on their own cache, even if it needs as many ways', async () => {
+    const { assignment } = await cluster(VM).admit(PROFILED);
+    assert.deepEqual([assignment?.choice?.needed, assignment?.choice?.atMost], [12, 1]);
+  });
+
   test('take idle cores before SMT siblings', async () => {
     const { admit, running } = cluster(server(NODE_A, 4, [{ cores: 2 }, { cores: 2 }]));
     for (let i = 0; i < 4; i++) await admit(UNPROFILED);
