@@ -64,6 +64,7 @@ export const NAVIGATION: readonly Group[] = [
     Results: 'docs/results.md',
   }),
   groupOf('Cache', {
+    'Cache allocation': 'docs/cache-allocation.md',
     Profiling: 'docs/profiling.md',
     Predictor: 'docs/predictor.md',
     'Data set': 'predictor/data/README.md',
@@ -92,6 +93,7 @@ export const NAVIGATION: readonly Group[] = [
   }),
   groupOf('Internals', {
     Architecture: 'docs/architecture.md',
+    Scheduling: 'docs/scheduling.md',
     Consensus: 'docs/consensus.md',
     'Failure handling': 'docs/failures.md',
     Benchmarks: 'docs/benchmarks.md',
