@@ -486,7 +486,7 @@ export class DaemonBackend implements RestBackend {
       });
     const receipt = receiptOf(
       run,
-      (cache) => this.#deps.master()?.planner.expected(run.spec, cache)?.believed,
+      (cache) => this.#deps.master()?.planner.expectedWhereRun(run, cache)?.believed,
     );
     const sizeFrom = this.#deps.tables.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await this.#readValue(result.value));

@@ -126,23 +126,22 @@ class Node implements AsyncDisposable {
 }
 
 describe('a node whose kernel', () => {
-  test('has no more classes of service: runs share the pool, and move up when one is freed', async () => {
+  test('has no more classes of service: best-effort runs share a partition, which outlives the first', async () => {
     await using node = await Node.start({ closids: 3 });
     const free = await node.freeWays();
     const first = await node.submit();
     await eventually('one partition', async () => (await node.holds()).join() === 'partition');
     const second = await node.submit();
-    await eventually('one waits', async () => (await node.holds()).join() === 'partition,pool');
-    assert.match((await node.end(first)).enforcement_reason, /would be enforced$/);
-    await eventually('it has moved up', async () => (await node.holds()).join() === 'partition');
+    await eventually('both in it', async () => (await node.holds()).join() === 'partition,partition');
+    assert.equal((await node.groups()).length, 1);
+    await eventually('the second runs', async () => (await node.call(`/runs/${second}`)).state === 'running');
+    assert.match((await node.end(first)).enforcement_reason, /would be shared/);
+    await eventually('one is left', async () => (await node.holds()).join() === 'partition');
     const [group] = await node.groups();
     assert.ok(group !== undefined && !group.endsWith('pool'), group);
     const result = await node.end(second);
     // The weakest that it had is what is recorded.
-    assert.match(
-      result.enforcement_reason,
-      /would be shared \(all classes of service \(CLOSIDs\) are in use\)$/,
-    );
+    assert.match(result.enforcement_reason, /would be shared/);
     await node.assertClean(free);
   });
 

@@ -68,7 +68,7 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
     const run = await user.json('invoke', '--durable', name, ...call);
     assert.deepEqual(run.result.value ?? JSON.parse(run.result.stdout), value);
     assert.deepEqual([run.mode, run.input_size], ['ASSISTED', size]);
-    assert.ok(run.choice.ways >= 1);
+    assert.equal(run.choice !== null, name === 'matmul' && has('valgrind', '--version'));
     return run;
   }
 

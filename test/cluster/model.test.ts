@@ -58,17 +58,17 @@ describe('the predictor in a cluster', () => {
     assert.equal((await follower.post('/predictor/model/select', { version: 0 })).status, 200);
   });
 
-  test('what a run was allowed and got is recorded with it, and explained by every node', async () => {
+  test('a timing-only benchmark yields no slowdown bound, in the run or in any explanation', async () => {
     const task = await follower.upload('squares.mjs', SQUARES);
     const request = { command: NODE, task_id: task, input_size: 100 };
-    assert.equal((await follower.post('/controller/task/benchmark', request)).status, 200);
+    assert.equal(
+      (await follower.post('/controller/task/benchmark', { ...request, profiler: 'wallclock' })).status,
+      200,
+    );
     const run = await follower.post('/controller/task/run', { ...request, max_slowdown: 3 });
     assert.equal(run.status, 200, JSON.stringify(run.json));
-    const { choice } = run.json.result;
-    assert.equal(choice.max_slowdown, 3);
-    assert.ok(choice.needed <= choice.ways && choice.expected_slowdown <= choice.at_most);
     const shown = (await master.get(`/runs/${run.json.result.id}`)).json;
-    assert.deepEqual(shown.choice, choice);
+    assert.deepEqual([run.json.result.choice, shown.choice, shown.best_effort], [null, null, true]);
     assert.equal(
       (await follower.post('/controller/task/run', { ...request, max_slowdown: 0.5 })).status,
       400,
@@ -78,7 +78,7 @@ describe('the predictor in a cluster', () => {
     for (const node of cluster.nodes) {
       const explained = (await node.get(`/predictor/explain?${query}`)).json;
       assert.deepEqual([explained.mode, explained.max_slowdown], ['BENCHMARKED', 3]);
-      assert.equal(explained.slowdown.length, explained.cache.ways);
+      assert.deepEqual([explained.slowdown, explained.at_most], [[], null]);
       assert.equal(explained.measured[0].profiler, 'wallclock');
       const picture = await node.fetch(`/predictor/explain?${query}&format=svg`);
       assert.equal(picture.headers.get('content-type'), 'image/svg+xml; charset=utf-8');

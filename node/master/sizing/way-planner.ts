@@ -19,7 +19,7 @@ import {
   type PredictorInfo,
   seesCache,
 } from '../../../predictor/types.ts';
-import type { Mode, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
+import type { Mode, Run, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { DriftView } from '../../../protocols/schema/views.ts';
 import type { NodeId } from '../../consensus/types.ts';
@@ -189,6 +189,16 @@ export class WayPlanner {
     const task = tables.task(spec.taskId);
     if (task === undefined || spec.sizeGuess !== undefined) return null;
     return this.#forecast(task, spec, cache, tables.profiles(task.id)).known;
+  }
+
+  /** As `expected`. A result records only the last-level cache, so the L2 comes from the run's domain. */
+  expectedWhereRun({ spec, assignment }: Run, llc: CacheGeometry): Required<Known> | null {
+    if (spec.choice === null && this.#deps.tables.profiles(spec.taskId).length === 0)
+      return this.expected(spec, llc);
+    const offer = this.#deps.scheduler
+      .domains()
+      .find(({ node, domain }) => node === assignment?.node && domain === assignment.domain);
+    return this.expected(spec, { ...offer, ...llc });
   }
 
   /** Anew when the task was benchmarked, or the model is another. */

@@ -303,6 +303,8 @@ test('a guarantee gets a partition even if one way is enough, and the predictor 
     [false, true],
   );
   assert.deepEqual(predictor.asked.at(-1)?.geometry, geometry);
+  planner.expectedWhereRun(createRun(spec('r'), assignment({ node: DOMAIN.node })), LLC);
+  assert.deepEqual(predictor.asked.at(-1)?.geometry, { ...geometry, ways: LLC.ways });
 });
 
 test('a run that is long enough for spare ways is given what it needs, however many are free', () => {
