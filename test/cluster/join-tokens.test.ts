@@ -90,7 +90,8 @@ test('a removed member comes back by no door', async () => {
   await using _ = cluster;
   const { first } = cluster;
   const leaver = await joining('one');
-  await eventually('that it is known', async () => (await first.get('/cluster')).json.members.length === 2);
+  // A node learns of its removal from the log, so it must be receiving the log by then.
+  await cluster.untilTablesAreEqual();
   const removed = await first.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
   assert.equal(removed.status, 200, JSON.stringify(removed.json));
   await eventually('that it knows', async () => (await leaver.get('/healthz')).json.status === 'removed');

@@ -51,7 +51,7 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
         ['/controller/task/run', { task_id, parameters: event, unmeasured: true }],
       ] as const) {
         const post = (query: string | null) =>
-          node.request(path + query, {
+          node.request(query ? path.split('?')[0] + query : path, {
             method: 'POST',
             body: Buffer.from(JSON.stringify(body)),
             redirect: 'manual',

@@ -27,7 +27,9 @@ async function submit(node: DaemonProcess, size: number) {
 }
 
 async function assertServes(node: DaemonProcess, { responses }: Fixture): Promise<void> {
-  for (const [path, response] of Object.entries(responses))
+  // The basis of a slowdown estimate is prose that is rendered on read.
+  const stored = JSON.parse(JSON.stringify(responses), (key, value) => (key === 'basis' ? undefined : value));
+  for (const [path, response] of Object.entries(stored))
     assert.partialDeepStrictEqual((await node.get(path)).json, response);
   assert.ok(`/runs/${(await submit(node, 7)).run_id}` in responses, 'the idempotency key is remembered');
   const { mode, result } = await submit(node, 8);

@@ -271,7 +271,7 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
       'the old key to be dropped',
       async () => !(await readFile(keyFile, 'utf8')).includes(oldKey),
     );
-    assert.match(await user.ok('backup', 'backup'), /sealed .*trigger bulk/);
+    assert.match(await user.ok('backup', 'backup'), /secrets .*trigger bulk/);
     const visible = [
       user.read('backup'),
       JSON.stringify((await master.get('/triggers')).json),
