@@ -154,6 +154,7 @@ test('runs: list with filters', async () => {
     domain: null,
     ways: 6,
     choice: null,
+    best_effort: false,
     measure: null,
     measurement: null,
     secrets: [],
@@ -430,7 +431,7 @@ test('the local endpoints answer without a master and without asking for one', a
   assert.equal(health.status, 200);
   assert.deepEqual(health.json, {
     status: 'no_master',
-    message: 'there is no master now: an election is under way, or a majority of the voters is down',
+    message: 'there is no master now: an election is in progress, or a majority of the voters is down',
     id: 'node-a',
     name: 'alpha',
     version: '9.9.9',
