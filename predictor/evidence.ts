@@ -94,7 +94,7 @@ export function describeDrift(drift: Drift): string {
   const slower = afterSeconds > beforeSeconds;
   const factor = slower ? afterSeconds / beforeSeconds : beforeSeconds / afterSeconds;
   const where = `at input size ${inputSize} with ${ways} ${ways === 1 ? 'way' : 'ways'}${held ? '' : ' (not enforced)'}`;
-  return `its behaviour has changed: ${where} it is ${Number(factor.toPrecision(2))} times as ${slower ? 'slow' : 'fast'} as predicted; benchmark it again to know its curve`;
+  return `its behaviour has changed: ${where} it is ${Number(factor.toPrecision(2))} times as ${slower ? 'slow' : 'fast'} as predicted; benchmark it again to update its curve`;
 }
 
 function usableProfile(profile: EvidenceProfile): EvidenceProfile {

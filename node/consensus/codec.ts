@@ -158,7 +158,7 @@ function readEntry(reader: ByteReader): Entry {
   if (kind === 'command') return { ...head, kind, data: reader.block() };
   const [voters, learners] = [readIds(reader), readIds(reader)];
   if (new Set([...voters, ...learners]).size !== voters.length + learners.length)
-    malformed('a node is twice in a configuration');
+    malformed('a configuration has a duplicate node');
   return { ...head, kind, configuration: { voters, learners } };
 }
 

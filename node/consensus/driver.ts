@@ -158,7 +158,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     // What was proposed before comes before it.
     this.#flush();
     const successor = to ?? chooseSuccessor(this.status());
-    if (successor === null) return fail({ code: 'INVALID_CHANGE', reason: 'no other voter answers' });
+    if (successor === null) return fail({ code: 'INVALID_CHANGE', reason: 'no other voter is responding' });
     const { promise, resolve } = Promise.withResolvers<Outcome<Handover, TransferFailure>>();
     this.#step({ type: 'transfer', to: successor }, (proposed) => {
       if (proposed.refusal !== null) resolve(fail(proposed.refusal));
@@ -199,7 +199,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   async bootstrap(): Promise<void> {
     const { core } = this.#assertRunning();
     if (core.log.lastIndex > 0) {
-      throw new ConsensusError('NOT_EMPTY', 'only an empty log can be made the log of a new cluster');
+      throw new ConsensusError('NOT_EMPTY', 'a new cluster needs an empty log');
     }
     const { id } = this.#options;
     const term = core.head().term + 1;

@@ -43,7 +43,7 @@ export async function loadApiToken(file: string, isOwn: boolean, random: Random)
     }
     throw new StartError(
       'API_TOKEN',
-      `the API token file ${file} can't be read (${cause instanceof Error ? cause.message : String(cause)}); make it, or name another with --api-token-file`,
+      `the API token file ${file} can't be read (${cause instanceof Error ? cause.message : String(cause)}); create it, or choose another file with --api-token-file`,
       cause,
     );
   }
@@ -51,7 +51,7 @@ export async function loadApiToken(file: string, isOwn: boolean, random: Random)
   if (fault === null) return token;
   throw new StartError(
     'API_TOKEN',
-    `the API token file ${file} holds ${fault}; make one, for example by: openssl rand -hex 32`,
+    `the API token file ${file} holds ${fault}; create a token, for example with: openssl rand -hex 32`,
   );
 }
 

@@ -1,7 +1,7 @@
 /** What a person is told whose join token doesn't hold any more, wherever that is found out. */
 import type { ProofRefusal } from '../../protocols/schema/messages.ts';
 
-const ANOTHER = 'make another on a member with: fsched token create --join';
+const ANOTHER = 'create a new one on a member with: fsched token create --join';
 
 export const TOKEN_ADVICE = {
   REVOKED: `the join token was revoked; ${ANOTHER}`,

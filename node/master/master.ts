@@ -330,7 +330,7 @@ export class Master {
     if (id === this.#deps.mesh.id) {
       return fail({
         code: 'CONFLICT',
-        message: "the master can't be removed; stop it, and remove it when another one leads",
+        message: "the master can't be removed; stop it, and remove it once another node is master",
       });
     }
     const { tokens } = this.#deps.tables;

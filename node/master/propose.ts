@@ -56,7 +56,7 @@ export function unavailable(failure: ProposeFailure): { readonly ok: false; read
     default:
       return fail({
         code: 'NO_MASTER',
-        message: 'this node stopped being master; try again, the next one is being elected',
+        message: 'this node stopped being master; try again after the election',
         retryAfterSeconds,
       });
   }

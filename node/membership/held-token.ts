@@ -67,7 +67,7 @@ export class HeldToken {
       const id = file === null ? null : await this.#revokedIn(file);
       if (file === null || id === null || (file === ownFile && (await this.#remove(file, id)))) continue;
       const where = file === ownFile ? 'join-token in its data directory' : 'the file of --token-file';
-      troubles.push(`${where} holds join token ${id}, which was revoked: remove it, or put another there`);
+      troubles.push(`${where} holds join token ${id}, which was revoked: remove or replace it`);
     }
     this.#trouble = troubles[0] ?? null;
   }

@@ -68,7 +68,7 @@ export class Joining {
         return succeed(undefined);
       }
       const refusal = outcome.ok ? outcome.value.response : outcome.error;
-      const reason = 'message' in refusal ? refusal.message : 'unexpected answer';
+      const reason = 'message' in refusal ? refusal.message : 'unexpected response';
       if (candidate.isFound && 'code' in refusal && refusal.code === 'SELF') continue;
       if ('code' in refusal && refusal.code === 'OUTDATED') useless = { code: 'OUTDATED', message: reason };
       if ('code' in refusal && isFinal(refusal.code, candidate)) useless = { code: 'TOKEN', message: reason };

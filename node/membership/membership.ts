@@ -35,7 +35,7 @@ const KNOWN_GRACE_MS = 3_000;
 const LEAVE_AFTER_MS = 5_000;
 
 export const REMOVED =
-  'this node was removed from its cluster; to let it join again stop it, remove its data directory, and make a token for it on a member with: fsched token create --join';
+  'this node was removed from its cluster; to rejoin, stop it, remove its data directory, and create a join token for it on a member with: fsched token create --join';
 
 export interface MembershipOptions {
   readonly name: string;

@@ -24,7 +24,7 @@ export async function loadToken(file: string, create: boolean): Promise<Outcome<
       missing
         ? {
             code: 'MISSING',
-            message: `there is no join token at ${file}; make one on a member with: fsched token create --join, and name its file with --token-file`,
+            message: `there is no join token at ${file}; create one on a member with: fsched token create --join, and pass its file with --token-file`,
           }
         : {
             code: 'UNREADABLE',

@@ -22,7 +22,7 @@ export function asMeshFailure(cause: unknown): MeshFailure {
     case 'UnsupportedProtocolError':
       return { code: 'PROTOCOL', message: 'the peer runs a version that lacks this protocol' };
     case 'TooManyOutboundProtocolStreamsError':
-      return { code: 'REFUSED', message: 'too many calls to this peer are under way' };
+      return { code: 'REFUSED', message: 'too many calls to this peer are in progress' };
     case 'StreamResetError':
       return { code: 'REFUSED', message: 'the peer refused: it may not know this node as a member yet' };
     default:
@@ -36,15 +36,15 @@ export function asDialFailure(target: string, cause: unknown): JoinFailure {
   const among = (...names: string[]) => errors.some(({ name }) => names.includes(name));
   const because = (code: JoinFailure['code'], message: string): JoinFailure => ({ code, message });
   if (errors.some(({ message }) => /dial self/i.test(message)))
-    return because('SELF', `${target} is this node itself; name another one`);
+    return because('SELF', `${target} is this node itself; specify another node`);
   if (among('UnexpectedPeerError', 'InvalidCryptoExchangeError'))
-    return because('PROTOCOL', `another node than the one with that peer id answers at ${target}`);
+    return because('PROTOCOL', `the node at ${target} has a different peer id`);
   if (among('EncryptionFailedError', 'MuxerUnavailableError')) {
     const advice = 'give the address of its mesh, not of its REST API';
     return because('PROTOCOL', `the service at ${target} is not an fsched node; ${advice}`);
   }
   if (among('TimeoutError', 'AbortError'))
-    return because('TIMEOUT', `${target} did not answer in time; check the address and the firewall`);
+    return because('TIMEOUT', `${target} did not respond in time; check the address and the firewall`);
   const reason = errors.at(-1)?.message ?? 'no reason given';
   const advice = 'check that a node runs there and listens beyond loopback';
   return because('UNREACHABLE', `${target} can't be reached (${reason}); ${advice}`);
@@ -55,7 +55,7 @@ export function asJoinFailure(target: string, cause: unknown): JoinFailure {
   const { code, message } = asMeshFailure(cause);
   switch (code) {
     case 'TIMEOUT':
-      return { code, message: `${target} did not answer in time: ${message}` };
+      return { code, message: `${target} did not respond in time: ${message}` };
     case 'PROTOCOL':
       return { code, message: `${target} sent an incompatible response: ${message}` };
     default:
@@ -81,12 +81,12 @@ export function asRefusal(target: string, code: ProofRefusal): JoinFailure {
     case 'NO_TOKEN':
       return {
         code,
-        message: `${target} has no join token of this cluster; make one with: fsched token create --join, and start the node with --token-file`,
+        message: `${target} has no join token of this cluster; create one with: fsched token create --join, and start the node with --token-file`,
       };
     default:
       return {
         code,
-        message: `${target} doesn't know this join token; make one on a member with: fsched token create --join, and name its file with --token-file`,
+        message: `${target} doesn't know this join token; create one on a member with: fsched token create --join, and pass its file with --token-file`,
       };
   }
 }
@@ -95,7 +95,7 @@ export function asRefusal(target: string, code: ProofRefusal): JoinFailure {
 export const NO_TOKEN: JoinFailure = {
   code: 'NO_TOKEN',
   message:
-    'its cluster does not count this node as a member yet, and it has no join token; make one on a member with: fsched token create --join, and start this node with --token-file',
+    'its cluster does not count this node as a member yet, and it has no join token; create one on a member with: fsched token create --join, and start this node with --token-file',
 };
 
 /** Of a key in place of a join token. */

@@ -88,7 +88,7 @@ export class MemberRegistrar implements Registrar {
     for (const topology of this.#first()) void topology.onDisconnect?.(peer);
     // Gossip closes its end only, and would read on.
     for (const stream of this.#heard.get(peer.toString()) ?? [])
-      stream.abort(new Error('not heard any more'));
+      stream.abort(new Error('the peer is no longer accepted'));
   }
 
   unhandle: Registrar['unhandle'] = (protocol, options) => this.#registrar.unhandle(protocol, options);

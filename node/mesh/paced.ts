@@ -25,7 +25,7 @@ export function pace<T extends Opened>(
     for (const event of waiting) {
       const { detail: stream } = event;
       bytes += stream.readBufferLength;
-      if (bytes > WAITING_BYTES) stream.abort(new Error('too much is sent on streams that wait'));
+      if (bytes > WAITING_BYTES) stream.abort(new Error('too much data on pending streams'));
       if (stream.status !== 'open') waiting.delete(event);
       else if (taken < STREAMS_A_TURN) {
         waiting.delete(event);

@@ -83,7 +83,7 @@ export class RaftLinks {
     try {
       const stream = await openStream(connection, LINK_PROTOCOL, { clock: this.#deps.clock });
       if (this.#links.get(id) !== link || link.sender !== sender) {
-        stream.abort(new Error('the link is not wanted any more'));
+        stream.abort(new Error('the link is no longer needed'));
         return;
       }
       sender.attach(stream);

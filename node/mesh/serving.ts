@@ -102,7 +102,7 @@ export class Serving {
   #membersOnly(serve: Serve): StreamHandler {
     const { table, twins } = this.#deps;
     const open = this.#anyone(async (stream, from, connection) => {
-      if (!(await twins.admits(connection))) throw new Error('the peer runs twice');
+      if (!(await twins.admits(connection))) throw new Error('duplicate peer id');
       await serve(stream, from, connection);
     });
     return (stream, connection) => {

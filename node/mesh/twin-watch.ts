@@ -124,12 +124,15 @@ export class TwinWatch {
     const addressOf = (told: Told): string => whereIs(told, open, this.#told);
     const twins = { id, kept: addressOf(kept), refused: addressOf(refused), lastAtMs: clock.monotonicMs() };
     this.#seen.set(id, twins);
-    logger.error({ peer: id, kept: twins.kept, refused: twins.refused }, 'a member runs twice');
+    logger.error(
+      { peer: id, kept: twins.kept, refused: twins.refused },
+      'two processes use the peer id of one member',
+    );
     for (const connection of open) {
       const isRefused = this.#told.get(connection)?.start.nonce === refused.start.nonce;
       if (!isRefused || this.#shut.has(connection)) continue;
       this.#shut.add(connection);
-      void tell(connection, kept.addresses).then(() => connection.abort(new Error('the peer runs twice')));
+      void tell(connection, kept.addresses).then(() => connection.abort(new Error('duplicate peer id')));
     }
     onTwins(id);
   }

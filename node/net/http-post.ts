@@ -43,7 +43,7 @@ export const postBy =
     });
     request.on('error', ({ name, message }) =>
       resolve(
-        fail({ message: name === 'AbortError' ? `it did not answer within ${timeoutMs} ms` : message }),
+        fail({ message: name === 'AbortError' ? `it did not respond within ${timeoutMs} ms` : message }),
       ),
     );
     request.on('response', ({ statusCode: status = 0, headers }) => {

@@ -189,7 +189,7 @@ async function readFirstLine(bytes: ByteSource): Promise<void> {
   const line = (await bytes.exactly(FIRST_LINE_BYTES).catch(foreign)).toString('latin1');
   const format = FIRST_LINE.exec(line)?.[1] ?? foreign();
   if (Number(format) !== FORMAT)
-    throw new BackupError('the backup was made by a later fsched: restore it with that one');
+    throw new BackupError('the backup was made by a later fsched version: restore it with that version');
 }
 
 function foreign(cause?: unknown): never {

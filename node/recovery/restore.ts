@@ -57,7 +57,7 @@ async function assertEmpty(dataDir: string): Promise<void> {
   const found = names.find((name) => name !== DRAFT && name !== OF_NOBODY);
   if (found === undefined) return;
   throw new RecoveryError(
-    `${dataDir} is not empty (there is ${found}): give another one with --data-dir, or move what is there away`,
+    `${dataDir} is not empty (it contains ${found}): choose another directory with --data-dir, or move its contents away`,
   );
 }
 

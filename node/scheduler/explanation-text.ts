@@ -51,7 +51,7 @@ export function describeWait(
   if (nearest === null) {
     const which = requires.length === 0 ? 'that it may use' : `with the label ${requires.join(' and ')}`;
     const rich = needs === undefined ? '' : ` and could give it ${formatNeeds(needs)}`;
-    return `no node ${which} takes runs now${rich}`;
+    return `no node ${which} accepts runs now${rich}`;
   }
   const { node, domain, freeWays } = nearest;
   const least = waysOn(nearest, rangeOn(nearest, demand).least);

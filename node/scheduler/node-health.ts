@@ -47,7 +47,7 @@ export class NodeHealth {
     const node = run.assignment?.node;
     if (node === undefined) return;
     if (command.type === 'run-requeue' && command.unfit === true) {
-      this.#logger.warn({ run: run.spec.id, node, reason: command.reason }, 'node can not start a run');
+      this.#logger.warn({ run: run.spec.id, node, reason: command.reason }, 'node cannot start a run');
       this.runtimes.add(run, node);
     }
     if (command.type === 'run-finish' && command.state === 'succeeded') {

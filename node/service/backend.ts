@@ -108,7 +108,7 @@ type RunAnswer = { readonly mode: 'INOP' } | { readonly mode: Mode; readonly vie
 
 const NO_MASTER: ApiFailure = {
   code: 'NO_MASTER',
-  message: 'this node is not master any more; try again',
+  message: 'this node is no longer the master; try again',
   retryAfterSeconds: 1,
 };
 
@@ -161,7 +161,7 @@ export class DaemonBackend implements RestBackend {
   #whyNoMaster(): string {
     if (this.#deps.isRemoved()) return REMOVED;
     if (this.#deps.clusterId() === null) return 'this node has not joined its cluster yet; its log says why';
-    return 'the cluster has no master right now; an election is under way, or a majority of the voters is down';
+    return 'the cluster has no master right now; an election is in progress, or a majority of the voters is down';
   }
 
   get invoker(): DirectInvocations {

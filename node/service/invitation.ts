@@ -51,7 +51,7 @@ export async function invite(host: string, dependencies: InvitationDependencies)
     if (TOLD.has(code)) return unresponsive(host, message);
     await pause(clock, begunAtMs + SILENCE_MS - clock.monotonicMs());
     const advice = 'check the address, the firewall, and that a node runs there and listens beyond loopback';
-    return unresponsive(host, `no node answered; ${advice} (the log of the master says more)`);
+    return unresponsive(host, `no node responded; ${advice} (the master's log has details)`);
   }
   const { peer, response, tokenId } = outcome.value;
   if (response.type !== 'accepted') {

@@ -123,7 +123,7 @@ export function* encodeRows(rows: readonly Row[]): Generator<Uint8Array> {
 
 /** @throws WireError for bytes that are no chunk of a known form */
 export function decodeRows(chunk: Uint8Array): readonly Row[] {
-  if (chunk[0] !== FORMAT) throw new ImageError(`its form ${chunk[0]} is of a later version of fsched`);
+  if (chunk[0] !== FORMAT) throw new ImageError(`its format ${chunk[0]} is from a later version of fsched`);
   return decode(Rows, chunk.subarray(1));
 }
 

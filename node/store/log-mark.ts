@@ -51,7 +51,7 @@ export class LogMark {
     const [newest] = places
       .filter((place) => place !== null)
       .sort((left, right) => right.sequence - left.sequence);
-    if (newest === undefined) throw new Error(`${path} can't be read: neither of its checksums is right`);
+    if (newest === undefined) throw new Error(`${path} can't be read: both of its checksums are wrong`);
     return newest;
   }
 

@@ -57,8 +57,7 @@ export class PushIntake implements PushGate {
       return null;
     }
     if (!this.#hasRoom(size)) this.#forget();
-    if (!this.#hasRoom(size))
-      return refused('too many files wait here to be committed; try again in a while');
+    if (!this.#hasRoom(size)) return refused('too many uncommitted files on this node; try again later');
     this.#uncommitted.set(sha256, { size, sinceMs: this.#deps.clock.monotonicMs(), pushes: 1 });
     return null;
   }

@@ -102,7 +102,7 @@ function judge(
 }
 
 const NO_EXEC =
-  'the directory of runs on this node is mounted noexec, so scripts can start there but compiled programs cannot: mount it with exec, or name another place with --data-dir';
+  'the directory of runs on this node is mounted noexec, so scripts can start there but compiled programs cannot: mount it with exec, or choose another directory with --data-dir';
 
 const describeException = ({ type, message }: HandlerException): string =>
   message === '' ? type : `${type}: ${message}`;
@@ -124,16 +124,16 @@ function describeFailure(exitStatus: number, signal: string | null): string {
     return 'the program was killed (SIGKILL), but not by this node: the machine may have run out of memory';
   }
   if (signal === 'SIGXFSZ') {
-    return "the program wrote a file larger than this node's disk limit per run; let it write less, or raise --disk-limit";
+    return "the program wrote a file larger than this node's disk limit per run; write less, or raise --disk-limit";
   }
-  if (signal !== null) return `the program was ended by ${signal}; its standard error may say why`;
+  if (signal !== null) return `the program was ended by ${signal}; see its standard error`;
   if (exitStatus === 126 || exitStatus === NOT_STARTED_STATUS) {
     const usual =
       'which usually means that a program (or the one in its #! line) is missing or not executable';
-    return `the program ended with exit status ${exitStatus}, ${usual}; its standard error says which`;
+    return `the program ended with exit status ${exitStatus}, ${usual}; see its standard error`;
   }
   const reading = readStatus(exitStatus);
-  return `the program ended with exit status ${exitStatus}${reading}; its standard error may say why`;
+  return `the program ended with exit status ${exitStatus}${reading}; see its standard error`;
 }
 
 /** Shells say so of what they waited for, and anybody may say it of himself. */

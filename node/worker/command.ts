@@ -59,7 +59,7 @@ export async function resolveProgram(
   for (const file of files) if (await isExecutable(file)) return succeed(file);
   const present = files[0];
   if (present !== undefined) {
-    const message = `"${program}" (${present}) is not executable; make it so, or name the program that runs it`;
+    const message = `"${program}" (${present}) is not executable; run "chmod +x" on it, or name its interpreter`;
     return fail({ code: 'NOT_EXECUTABLE', message });
   }
   const where = program.includes('/')

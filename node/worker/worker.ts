@@ -248,7 +248,7 @@ export class Worker implements AsyncDisposable {
     if (noUser !== null) return this.#decline(attempt, noUser);
     if (attempt.abandoned.aborted) {
       const code = this.#state === 'running' ? 'STALE' : 'STOPPING';
-      return this.#decline(attempt, { code, message: 'the attempt was given up before it started' });
+      return this.#decline(attempt, { code, message: 'the attempt was abandoned before it started' });
     }
     if (file === null && !usesBundle(dispatch)) {
       const message = `the file of task ${dispatch.taskId} is not available from any reachable member`;

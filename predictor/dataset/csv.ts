@@ -89,16 +89,16 @@ function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: n
   const isSuspect = mark !== null && size.includes(mark) && isAmbiguousNumber(size);
   const inputSize = numberIn('input_size', size, isSuspect ? null : mark);
   if (!Number.isSafeInteger(inputSize) || inputSize <= 0) {
-    throw new BadCell(`column input_size: ${size} is no whole number above zero`);
+    throw new BadCell(`column input_size: ${size} is not a positive integer`);
   }
   const ways = numberIn('cos', cos, mark);
   if (!Number.isInteger(ways) || ways < 1 || ways > maxWays) {
     throw new BadCell(
-      `column cos: ${cos} is no number of ways from 1 to ${maxWays} (the sidecar tells how many there are)`,
+      `column cos: ${cos} is not a way count from 1 to ${maxWays} (the maximum comes from the sidecar)`,
     );
   }
   const seconds = numberIn('exec_time', time, mark);
-  if (seconds <= 0) throw new BadCell(`column exec_time: ${time} is no time above zero`);
+  if (seconds <= 0) throw new BadCell(`column exec_time: ${time} is not a positive time`);
   return { name, inputSize, ways, seconds };
 }
 

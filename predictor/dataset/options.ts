@@ -30,7 +30,7 @@ export function parseOptions(
   if (values.help) return 'help';
   const jobs = values.jobs === undefined ? defaults.jobs : Number(values.jobs);
   if (!Number.isSafeInteger(jobs) || jobs < 1)
-    throw new Error(`--jobs ${values.jobs} is no whole number above zero`);
+    throw new Error(`--jobs ${values.jobs} is not a positive integer`);
   const only = values.only?.split(',').filter((name) => name !== '') ?? null;
   if (only !== null && values.out === undefined) throw new Error('--only needs --out');
   return { only, out: values.out ?? defaults.out, jobs };

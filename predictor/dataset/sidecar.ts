@@ -86,14 +86,17 @@ export function parseFacts(sidecar: string | null): FactsOutcome {
   try {
     parsed = JSON.parse(sidecar);
   } catch (error) {
-    return { ok: false, error: `the sidecar is no JSON: ${error instanceof Error ? error.message : error}` };
+    return {
+      ok: false,
+      error: `the sidecar is not valid JSON: ${error instanceof Error ? error.message : error}`,
+    };
   }
   const geometry = fieldOf(parsed, 'geometry');
   const ways = fieldOf(geometry, 'ways');
   const wayBytes = fieldOf(geometry, 'wayBytes');
   if (!isCount(ways) || !isCount(wayBytes)) {
     const wanted = `"geometry": {"ways": 16, "wayBytes": 131072}, whole numbers above zero`;
-    return { ok: false, error: `the sidecar does not tell the cache: it needs ${wanted}` };
+    return { ok: false, error: `the sidecar does not describe the cache: it needs ${wanted}` };
   }
   const mostWays = fieldOf(parsed, 'mostWays');
   const footprints = fieldOf(parsed, 'pages');

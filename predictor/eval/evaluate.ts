@@ -110,10 +110,11 @@ function usable({ train, test, shipped = false }: EvaluationOptions) {
   const notes: string[] = [];
   const curves = test.curves.filter((curve) => truthOf(curve, test.geometry) !== null);
   const dropped = test.curves.length - curves.length;
-  if (dropped > 0) notes.push(`curves not asked about, as they have less than two points: ${dropped}`);
+  if (dropped > 0) notes.push(`curves skipped for having fewer than two points: ${dropped}`);
   const known = functionsOf(test);
   const shared = train === null ? [] : [...functionsOf(train)].filter((name) => known.has(name));
-  if (shared.length > 0) notes.push(`not learned from, as they are asked about: ${few(shared)}`);
+  if (shared.length > 0)
+    notes.push(`excluded from training because they are in the test set: ${few(shared)}`);
   const unseen = train && { ...train, curves: train.curves.filter(({ name }) => !known.has(name)) };
   const isWhole = shipped && train !== null && shared.length === 0;
   return { train: unseen, test: { ...test, curves }, shipped: isWhole, notes };

@@ -87,7 +87,7 @@ const foldsOf = (text: string): number | 'all' => (text === 'all' ? text : whole
 export function wholeNumber(flag: string, text: string, least: number): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= least) return value;
-  throw new Error(`${flag} ${text} is no whole number of at least ${least}`);
+  throw new Error(`${flag} ${text} is not an integer of at least ${least}`);
 }
 
 function methodsOf(text: string | undefined, known: readonly Method[]): readonly Method[] {

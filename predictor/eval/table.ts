@@ -42,23 +42,23 @@ band         % of true slowdowns in the 5-95 % band, where it has a width
 
 const PROTOCOLS: Record<Protocol, string> = {
   'train-test': 'learned from --train, judged on --test',
-  'leave-functions-out': 'functions left out: none was learned from that is asked about',
+  'leave-functions-out': 'functions left out: no test function was used for training',
   'leave-sizes-out':
     'sizes left out: other sizes of the function were learned from\n(methods that learn nothing beforehand: as above)',
 };
 
 const MODES: Record<Scenario['mode'], string> = {
-  benchmarked: 'the size asked was benchmarked',
+  benchmarked: 'the requested size was benchmarked',
   'assisted-1': 'one other size was benchmarked',
   'assisted-middle': 'the middle one of its sizes was benchmarked',
   'assisted-2': 'two other sizes were benchmarked',
   'assisted-1-half': 'one other size and half of it were benchmarked',
   'assisted-x4-half': 'a size within x4 and its half were benchmarked',
   'assisted-middle-half': 'the middle size and half of it were benchmarked',
-  'assisted-1-ran': 'one other size was benchmarked; that asked ran',
-  'assisted-middle-ran': 'the middle size was benchmarked; that asked ran',
-  'benchmarked-held': 'the size asked was, and ran in held ways twice',
-  'assisted-1-held': 'one other size was, and ran in held ways twice',
+  'assisted-1-ran': 'one other size was benchmarked; the requested size has run',
+  'assisted-middle-ran': 'the middle size was benchmarked; the requested size has run',
+  'benchmarked-held': 'the requested size, with two calibration runs',
+  'assisted-1-held': 'one other size, with two calibration runs',
   'assisted-x2': 'a size within a factor of 2 was benchmarked',
   'assisted-x4': 'a size within a factor of 4 was benchmarked',
   'assisted-x8': 'a size within a factor of 8 was benchmarked',

@@ -87,7 +87,7 @@ export class NeuralModel implements ModelHost {
   }
 
   async train(request: TrainingRequest, signal: AbortSignal): Promise<Outcome<TrainingResult, string>> {
-    if (this.#training !== null) return fail('another training is under way');
+    if (this.#training !== null) return fail('another training is in progress');
     const { weights } = this.#loaded;
     const training = trainInThread({ weights, request }, AbortSignal.any([signal, this.#stopping.signal]));
     this.#training = training;

@@ -9,7 +9,7 @@ export interface TrainingOrder {
   readonly request: TrainingRequest;
 }
 
-const GIVEN_UP = fail('the training was given up');
+const GIVEN_UP = fail('the training was cancelled');
 
 /** Failure: a sentence. The thread is gone when this settles, which it does soon after an abort. */
 export async function trainInThread(
@@ -29,10 +29,8 @@ export async function trainInThread(
   const giveUp = (): void => answered.resolve(GIVEN_UP);
   signal.addEventListener('abort', giveUp, { once: true });
   worker.on('message', answered.resolve);
-  worker.on('error', (error) =>
-    answered.resolve(fail(`the thread of the training failed: ${error.message}`)),
-  );
-  worker.on('exit', () => answered.resolve(fail('the thread of the training ended')));
+  worker.on('error', (error) => answered.resolve(fail(`the training thread failed: ${error.message}`)));
+  worker.on('exit', () => answered.resolve(fail('the training thread exited')));
   try {
     return await answered.promise;
   } finally {

@@ -50,7 +50,7 @@ const FLAGS = [
 ];
 const COMPILER = 'cc';
 const LIMIT_MS = 60_000;
-const NO_PLATFORM = `there is none for this kind of machine (${process.arch})`;
+const NO_PLATFORM = `there is no build for this architecture (${process.arch})`;
 const INSTALL = 'install valgrind and gcc, for example with: apt-get install valgrind gcc';
 
 export interface OnePassTool {

@@ -62,7 +62,7 @@ async function tellAll(
   for (const [i, split] of splits.entries()) {
     const shipped = options.train !== null && split.train.curves.length === options.train.curves.length;
     const learns = `the model learns from ${functionsOf(split.train).size} functions`;
-    progress(`${shipped ? 'the shipped model is asked' : learns}: ${i + 1} of ${splits.length}`);
+    progress(`${shipped ? 'predicting with the shipped model' : learns}: ${i + 1} of ${splits.length}`);
     const fit = { seed, signal: new AbortController().signal, shipped };
     for (const [curve, believed] of await predicted(split, curves, fit, learn)) {
       const truth = truthfully(truths.get(curve) as Workload);

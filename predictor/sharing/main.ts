@@ -39,7 +39,7 @@ async function main(): Promise<number> {
   try {
     const curves = await loadCurves(data ?? SHIPPED);
     const counts = await loadCounts(data ?? SHIPPED).catch((error: unknown) => {
-      process.stderr.write(`${sentence(error)}: functions that stream are told by their times\n`);
+      process.stderr.write(`${sentence(error)}: streaming functions are identified by their times\n`);
       return [];
     });
     const train = data === null ? null : await loadCurves(SHIPPED);

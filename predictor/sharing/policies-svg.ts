@@ -85,8 +85,8 @@ export function policiesSvg(rows: readonly Row[]): string {
   return svgPage({
     width: WIDTH,
     height: HEIGHT,
-    label: 'What functions that share a cache get done, by policy and by their number',
-    title: 'What functions get done when they share a cache',
+    label: 'Throughput by policy and number of functions that share a cache',
+    title: 'Throughput of functions that share a cache',
     subtitle: 'throughput (STP) relative to a cache without partitions, by the number of functions in it',
     lines: Object.fromEntries(LINES.map(({ colours }, i) => [`line${i}`, colours])),
     parts,

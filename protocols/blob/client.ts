@@ -44,7 +44,7 @@ export async function pushBlob(
       ending.catch(() => {});
       await Promise.race([sending, ending]);
       const end = await ending;
-      if (end.type === 'proceed') throw new WireError('MALFORMED', 'the peer said proceed twice');
+      if (end.type === 'proceed') throw new WireError('MALFORMED', 'the peer sent "proceed" twice');
       return end.type === 'stored' ? { ok: true } : failed(end);
     });
   } finally {
@@ -62,7 +62,7 @@ export function fetchBlob(
     await sendMessage(stream, BlobRequest, { type: 'fetch', sha256 }, MAX_FRAME_BYTES);
     const reply = await readMessage(reader, BlobReply, MAX_FRAME_BYTES);
     if (reply.type === 'failure') return failed(reply);
-    if (reply.type === 'stored') throw new WireError('MALFORMED', 'the peer answered a fetch like a push');
+    if (reply.type === 'stored') throw new WireError('MALFORMED', 'the peer sent a push response to a fetch');
     if (reply.size > maxBytes) {
       const message = `the peer offers ${reply.size} bytes for a blob of at most ${maxBytes}`;
       return failed({ code: 'MISMATCH', message });

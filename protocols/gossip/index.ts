@@ -37,7 +37,7 @@ function judgeBy<S extends TSchema>(schema: S, speaker: (message: Value<S>) => s
     try {
       const message = decode(schema, bytes);
       if (speaker(message) !== author)
-        return { verdict: 'reject', reason: 'its author speaks for another node' };
+        return { verdict: 'reject', reason: 'its author is not the node that it describes' };
       return { verdict: 'accept', message };
     } catch (cause) {
       if (cause instanceof WireError) return { verdict: 'reject', reason: cause.message };

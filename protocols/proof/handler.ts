@@ -49,7 +49,7 @@ export async function proveAsAnswerer(
   judge: ProofJudge,
 ): Promise<Outcome<ShownProof, ProofRefusal>> {
   const { bearer } = hello;
-  if (bearer === null) throw new WireError('MALFORMED', 'the hello names no bearer');
+  if (bearer === null) throw new WireError('MALFORMED', 'the hello has no credential');
   const { parties, nonces, proof } = await challenge(stream, reader, hello, ends, null);
   const known = lookUp(bearer);
   if (known === 'not-ready') return refuse(stream, 'NOT_READY');

@@ -16,9 +16,9 @@ export function deadline(
   outer?: AbortSignal,
 ): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController();
-  const onAbort = () => controller.abort(new WireError('ABORTED', 'the caller gave up'));
+  const onAbort = () => controller.abort(new WireError('ABORTED', 'the caller cancelled the request'));
   const cancel = timers.after(limitMs, () =>
-    controller.abort(new WireError('TIMEOUT', `no answer within ${Math.round(limitMs)} ms`)),
+    controller.abort(new WireError('TIMEOUT', `no response within ${Math.round(limitMs)} ms`)),
   );
   if (outer?.aborted) onAbort();
   outer?.addEventListener('abort', onAbort);

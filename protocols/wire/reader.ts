@@ -96,7 +96,7 @@ export class StreamReader {
   /** As `frame`, for a frame that must be there. */
   async expectFrame(maxBytes: number): Promise<Uint8Array> {
     const frame = await this.frame(maxBytes);
-    if (frame === null) throw new WireError('TRUNCATED', 'the peer ended the stream without an answer');
+    if (frame === null) throw new WireError('TRUNCATED', 'the peer ended the stream without a response');
     return frame;
   }
 

@@ -91,7 +91,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal((await node.post('/controller/task/benchmark', other)).status, 200);
     const { result } = (await node.post('/controller/task/run', other)).json;
     assert.equal(result.ways, 1);
-    assert.match(result.enforcement_reason, /would be shared \(it gains nothing from cache of its own\)/);
+    assert.match(result.enforcement_reason, /would be shared \(it does not benefit from dedicated cache\)/);
     assert.match(json.result.enforcement_reason, /would be enforced/);
   });
 

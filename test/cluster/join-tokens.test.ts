@@ -165,7 +165,7 @@ test('the founding token ends by itself, and nothing but joining needs it', asyn
   const first = await cluster.add(['--founding-token-ttl', '1s']);
   await eventually('that it has expired', async () => {
     const late = await cluster.join().then(() => 'joined', String);
-    return /the join token has expired; make another on a member/.test(late);
+    return /the join token has expired; create a new one on a member/.test(late);
   });
   await first.kill('SIGTERM');
   await first.start();

@@ -74,7 +74,7 @@ export class HeldLease implements Lease {
   /** @throws TypeError for a lease that somebody else gave */
   static of(lease: Lease): HeldLease {
     if (lease instanceof HeldLease) return lease;
-    throw new TypeError('this lease is of another holder');
+    throw new TypeError('this lease belongs to another holder');
   }
 
   get group(): string | null {

@@ -107,7 +107,7 @@ export class MountKeeper {
     const reason = 'resctrl was unmounted';
     this.#phase = { name: 'lost', reason };
     for (const lease of mount.leases) lease.lose(reason);
-    this.#dependencies.logger.error({ reason }, 'cache partitions are not enforced any more');
+    this.#dependencies.logger.error({ reason }, 'cache partitions are no longer enforced');
     this.#dependencies.onChange?.();
     return reason;
   }
@@ -124,7 +124,9 @@ export class MountKeeper {
         if (!read.ok) return this.#notHere(read.error.message);
         const { ways } = read.value;
         if (topology.domains.some((domain) => domain.ways < ways))
-          return this.#notHere(`resctrl has ${ways} ways, more than this node counts: start it again`);
+          return this.#notHere(
+            `resctrl has ${ways} ways, more than this node detected at startup: restart it`,
+          );
         const parts = { fs, logger, topology: read.value, names, note, percentFor };
         const mount = await Mount.open({ ...parts, threadsOf, listFamilies, limits, reserveWays });
         this.#phase = { name: 'holding', mount };

@@ -163,7 +163,7 @@ export class Mount {
       await this.#groups.limitRun(lease);
     } else {
       const needs = wait ?? 'all classes of service (CLOSIDs) are in use';
-      const reason = sensitive ? needs : 'it gains nothing from cache of its own';
+      const reason = sensitive ? needs : 'it does not benefit from dedicated cache';
       lease.join('pool', pool, await this.#groups.makeMonitor(id), { enforcement: 'shared', reason });
     }
     this.#showMasks();

@@ -75,5 +75,5 @@ const demandOf = (slowdown: Slowdowns, { waiting }: { readonly waiting: number }
 export function whyShared({ mask, yields }: HeldLease, others: number): string | null {
   if (mask === null || yields === null || others === 0) return null;
   const runs = others === 1 ? 'another run' : `${others} other runs`;
-  return `there are too few ways for all: it shares ${popCount(mask)} with ${runs}`;
+  return `ways are scarce: it shares ${popCount(mask)} with ${runs}`;
 }

@@ -122,8 +122,8 @@ async function judgeMount(
     () => '',
   );
   if (Number(text) < 2) {
-    const mode = cdp ? ': mount it without cdp, which takes half of them' : '';
-    const message = `resctrl on ${point} has no CLOSID beside that of the root group${mode}`;
+    const mode = cdp ? ': mount it without cdp, which halves the CLOSIDs' : '';
+    const message = `resctrl on ${point} has no CLOSID other than the root group's${mode}`;
     return { kind: 'no-free-closids', message };
   }
   const message = `resctrl on ${point} allocates level-3 cache${cdp ? ' (CDP)' : ''}`;
@@ -156,7 +156,7 @@ function disabledAtBoot(cpu: Cpu): Detection {
   const why =
     cpu.model === 'skylake-x'
       ? 'the kernel leaves it off on Skylake-X and related CPUs'
-      : 'the boot option says so';
+      : 'a boot option disables it';
   const message =
     `this CPU can allocate cache, but ${why}: boot with rdt=l3cat,` +
     ` then run "mount -t resctrl resctrl ${DEFAULT_RESCTRL_ROOT}"`;

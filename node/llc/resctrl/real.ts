@@ -98,7 +98,8 @@ function writeOnce(descriptor: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve, reject) => {
     write(descriptor, bytes, 0, bytes.length, null, (error, written) => {
       if (error !== null) reject(error);
-      else if (written !== bytes.length) reject(new Error(`${written} of ${bytes.length} bytes were taken`));
+      else if (written !== bytes.length)
+        reject(new Error(`only ${written} of ${bytes.length} bytes were written`));
       else resolve();
     });
   });

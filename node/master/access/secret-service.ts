@@ -87,7 +87,7 @@ export class SecretService {
     for (const each of sealed) {
       const key = each.sealed && this.#deps.keys.key(each.sealed.keyId);
       if (key === null) {
-        const message = `this node has no key for the secret ${each.name} and asks the other members for it`;
+        const message = `this node has no key for the secret ${each.name} and is fetching it from other members`;
         return fail({ code: 'NO_KEY', message });
       }
       const secret = open(key, owner, each);
@@ -168,7 +168,7 @@ export class SecretService {
     if (!stored.ok) return stored;
     const outcome = await propose({ type: 'cluster-key-put', id, removals });
     if (!outcome.ok) return fail('could not be committed');
-    if (!outcome.value.ok) return fail('was made before a member was removed');
+    if (!outcome.value.ok) return fail('was created before a member was removed');
     this.#next = null;
     logger.info({ key: id }, 'secrets are sealed under a new key');
     return succeed(undefined);

@@ -87,7 +87,7 @@ export class TokenService {
     if (known === null) return unknown(id);
     const { name, createdAtMs, expiresAtMs, revokedAtMs } = known.token;
     if (revokedAtMs !== null) {
-      const message = `the token ${id} was revoked: make a new one instead (fsched token create)`;
+      const message = `the token ${id} was revoked: create a new one instead (fsched token create)`;
       return fail({ code: 'CONFLICT', message });
     }
     const common = { name, ttlMs: expiresAtMs === null ? null : expiresAtMs - createdAtMs };

@@ -58,7 +58,7 @@ const TOO_OFTEN = {
 /** Each change is kept in the log of every node for ever. */
 const CHANGES = { burst: 4, perSecond: 1 / 30 };
 const NOT_AGAIN =
-  'this node was removed from the cluster; to let it join again make a token for it with: fsched token create --join';
+  'this node was removed from the cluster; to rejoin, create a join token for it with: fsched token create --join';
 
 export class JoinHandler {
   readonly #deps: JoinHandlerDependencies;

@@ -55,13 +55,13 @@ export class LeaderTransfer {
     const { consensus, tables } = this.#deps;
     const status = consensus.status();
     const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
-    if (to === null) return refuse('no other voter answers: start one, or add members');
+    if (to === null) return refuse('no other voter is responding: start one, or add members');
     const member = tables.member(to);
     if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is not a member; see /cluster/workers` });
     if (to === status.id) return refuse(`${member.name} is master already`);
     if (!status.configuration.voters.includes(to))
-      return refuse(`${member.name} has no vote, so it can't lead`);
-    if (status.progress.get(to)?.active !== true) return refuse(`${member.name} doesn't answer: start it`);
+      return refuse(`${member.name} is not a voter, so it cannot become master`);
+    if (status.progress.get(to)?.active !== true) return refuse(`${member.name} is not responding: start it`);
     if (this.#isBusy) return refuse('a leadership transfer is already in progress; try again in a moment');
     void this.#transfer(to);
     return succeed(member);

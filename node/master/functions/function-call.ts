@@ -113,7 +113,7 @@ function commandOf(task: Task, asked: string | null): Outcome<string, string> {
   const { id, command, deployment, secrets } = task;
   if (asked === null)
     return fail(
-      `it is not known how to start ${task.fileName}; upload it again with the field command, or with a #! line`,
+      `no command is known for ${task.fileName}; upload it again with the field command, or with a #! line`,
     );
   if (asked === command) return succeed(asked);
   if (deployment?.handler && command !== null) {

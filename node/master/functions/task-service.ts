@@ -93,7 +93,7 @@ export class TaskService {
     if (start === null && secrets.length > 0) {
       return fail({
         code: 'BAD_REQUEST',
-        message: `secrets are for one command only, and it is not known how to start ${upload.fileName}: send the field "command" too`,
+        message: `secrets are bound to one command, and no command is known for ${upload.fileName}: send the field "command" too`,
       });
     }
     const obstacle = warm === 0 ? null : obstacleToWarm(start, secrets.length > 0);

@@ -114,7 +114,7 @@ export class BackgroundProfiler {
       const request = { ...next, idempotencyKey: null, profiler: 'cachegrind', executions: null } as const;
       const answer = await this.#benchmarks.benchmark(request, current.signal);
       if (answer.ok) logger.info({ taskId, inputSize }, 'profiled in the background');
-      else if (current.signal.aborted) logger.debug({ taskId, inputSize }, 'background profiling given up');
+      else if (current.signal.aborted) logger.debug({ taskId, inputSize }, 'background profiling cancelled');
       else this.#fail(next, answer.error.message);
     } catch (error) {
       this.#fail(next, String(error));

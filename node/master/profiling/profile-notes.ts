@@ -4,7 +4,7 @@ import type { ProcessCensus } from '../../../protocols/schema/run.ts';
 /** A pyenv or asdf shim starts some thirty programs before the interpreter, and all of them are measured. */
 export function describeCensus({ count, mostly, share }: ProcessCensus): string {
   const percent = Math.round(share * 100);
-  return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; if that isn't what you mean to measure, name the interpreter itself in the command`;
+  return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; to exclude a wrapper, name the interpreter directly in the command`;
 }
 
 /** Null if a warm call of the handler was measured. */

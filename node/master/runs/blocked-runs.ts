@@ -95,7 +95,7 @@ export class BlockedRuns {
     const { spec, notBeforeMs = 0 } = run;
     if (!this.#deferred.has(spec.id)) return null;
     const waitMs = notBeforeMs - this.#deps.clock.nowMs();
-    if (waitMs > 0) return `it is tried again in ${Math.ceil(waitMs / 1000)} s`;
+    if (waitMs > 0) return `it will be retried in ${Math.ceil(waitMs / 1000)} s`;
     const [first = spec.after?.runId, ...others] = this.#before.get(spec.id) ?? [];
     const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
     return this.#deps.holds(run) ?? `run ${which} to finish first`;

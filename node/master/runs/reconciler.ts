@@ -139,7 +139,12 @@ export class Reconciler {
     this.#deps.logger.warn({ node, runs: placed.length }, 'node lost with runs');
     const wasLeaving = this.#deps.board.get(node)?.notice.takesRuns === false;
     const diedAtMs = wasLeaving ? null : this.#deps.clock.nowMs() - (now - since);
-    await this.#requeueAll(node, placed, `its node has not answered for ${NODE_LOST_MS / 1000} s`, diedAtMs);
+    await this.#requeueAll(
+      node,
+      placed,
+      `its node has been unresponsive for ${NODE_LOST_MS / 1000} s`,
+      diedAtMs,
+    );
   }
 
   /** @param diedAtMs when their node died with them; null: it did not, or was about to be stopped */
@@ -162,7 +167,7 @@ export class Reconciler {
 
   #verdict({ deaths = [] }: Run, node: NodeId): string {
     const nodes = [...new Set([...deaths, node])].map((id) => this.#deps.tables.member(id)?.name ?? id);
-    return `${nodes.join(' and ')} died soon after the run started there, so it is not retried: find out how it crashes them, or submit it again to retry anyway`;
+    return `${nodes.join(' and ')} died soon after the run started there, so it is not retried: check whether it crashes nodes, or submit it again`;
   }
 }
 

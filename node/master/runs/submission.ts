@@ -57,7 +57,7 @@ export function flawOf(fileName: string, head: Uint8Array, command: string | nul
   const save = `save ${fileName} as UTF-8 without a byte order mark, with Unix line endings (LF)`;
   const isScript = interpreterOf(fileName) !== null || /^..\0?#\0?!/s.test(text);
   if (/^(\xff\xfe|\xfe\xff)/.test(text) && isScript)
-    return `the file is text in UTF-16, which no interpreter reads: ${save}`;
+    return `the file is UTF-16 text, which interpreters cannot read: ${save}`;
   const program = command?.split(' ', 1)[0]?.split('/').at(-1) ?? '';
   const isRead = SHELLS.has(program) && !TOLD.test(command ?? '') && !text.includes('\0');
   if (text.startsWith('\xef\xbb\xbf#!') && (command === null || isRead))
@@ -65,7 +65,7 @@ export function flawOf(fileName: string, head: Uint8Array, command: string | nul
   if (isRead && text.startsWith('\xef\xbb\xbf'))
     return `${program} would read the byte order mark as part of the first command: ${save}`;
   if (isRead && /^[^\n]*\r\n/.test(text))
-    return `its lines end as on Windows (CR LF), and ${program} takes the CR for a part of each command: ${save}`;
+    return `the file has Windows line endings (CR LF), and ${program} reads the CR as part of each command: ${save}`;
   return null;
 }
 

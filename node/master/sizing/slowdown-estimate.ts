@@ -58,11 +58,11 @@ function waysHad({ enforcement, usualWays, neighbours }: RunResult, lent: number
   const exactly = (ways: number, basis: string) => ({ fewest: ways, likely: ways, most: ways, basis });
   const about = (likely: number, basis: string) => ({ fewest: 1, likely, most: all, basis });
   if (enforcement === 'shared')
-    return about(lent, `it shared ways with others, and counted for ${lent} of ${all}`);
+    return about(lent, `it shared ways with other runs, and was charged for ${lent} of ${all}`);
   if (enforcement === 'enforced') {
     const ways = usualWays || lent;
     const own = exactly(ways, `it had ${ways} of ${all} ways to itself`);
-    return usualWays === 0 ? { ...own, most: all, basis: `${own.basis}, and now and then more` } : own;
+    return usualWays === 0 ? { ...own, most: all, basis: `${own.basis}, and sometimes more` } : own;
   }
   if (neighbours === undefined) return null;
   if (neighbours === 0) return exactly(all, 'its ways were not enforced, and no other run was in its cache');

@@ -52,7 +52,7 @@ const FEWEST_TASKS = 2;
 const TOO_FEW =
   'there is only one task to train on, and none to validate with; benchmark another function first';
 const NOTHING_TO_LEARN =
-  'there is nothing to learn from: no task was measured by cachegrind or resctrl, or ran in enforced ways, at two numbers of ways; benchmark some first';
+  'there is nothing to learn from: training needs a task that was measured at two way counts, by cachegrind, resctrl or enforced runs; benchmark a function first';
 
 type Learned = LearnedFrom & { readonly taskIds: readonly string[] };
 
@@ -211,7 +211,7 @@ export class Trainer {
     const put = await this.#deps.propose({ type: 'model-put', model: { ...model, ...stored.value } });
     if (!put.ok) return fail('the version could not be committed');
     if (!put.value.ok)
-      return fail('another version was chosen meanwhile, so this one was compared with the wrong one');
+      return fail('another version was selected during training, so the comparison is out of date');
     const version = put.value.modelVersion ?? 0;
     logger.info(
       { version, base: origin.base, sha256: stored.value.sha256, before, after },

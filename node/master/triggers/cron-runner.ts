@@ -105,7 +105,7 @@ export class CronRunner {
       // A mistake with one of them must not end the master, and the next one after it.
       logger.error(
         { err: error, schedule: schedule.name, tenant: schedule.tenant },
-        'schedule could not be served',
+        'schedule could not be processed',
       );
       this.#defer(id, { message: 'the master failed to create its run; its log has the cause' });
     }

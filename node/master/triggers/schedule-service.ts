@@ -110,7 +110,7 @@ export class ScheduleService {
       ([key, value]) => isDeepStrictEqual(schedule[key as keyof ScheduleRequest], value),
     );
     if (isSame) return succeed(this.#view(state));
-    const message = `there is another schedule ${schedule.name}: delete it first, or choose another name`;
+    const message = `a different schedule ${schedule.name} exists: delete it first, or choose another name`;
     return fail({ code: 'CONFLICT', message });
   }
 

@@ -26,7 +26,7 @@ const AT_ONCE = 8;
 const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
 const GIVE_UP_MS = 86_400_000;
 /** Stored as the reason of each dropped event, which keeps the webhook disabled under later masters. Do not reword. */
-const GONE = 'disabled because it answered 410 Gone; delete the webhook and add it again';
+const GONE = 'disabled after the response 410 Gone; delete the webhook and add it again';
 
 /** Posts JSON. Never rejects. */
 export type Post = (
@@ -113,7 +113,7 @@ export class WebhookSender {
     } catch (error) {
       this.#deps.logger.error(
         { err: error, webhook: webhook.name, tenant: webhook.tenant },
-        'webhook could not be served',
+        'webhook could not be processed',
       );
     } finally {
       this.#busy.delete(webhook.id);

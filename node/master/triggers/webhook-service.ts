@@ -95,7 +95,10 @@ export class WebhookService {
 const NEWS = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };
 
 const taken = (name: string): Answer<never> =>
-  fail({ code: 'CONFLICT', message: `there is a webhook ${name}: delete it first, or choose another name` });
+  fail({
+    code: 'CONFLICT',
+    message: `webhook ${name} already exists: delete it first, or choose another name`,
+  });
 
 /** Oldest first. */
 export const viewWebhooks = (

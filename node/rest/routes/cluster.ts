@@ -45,7 +45,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
   app.route({
     method: 'POST',
     url: '/cluster/backup',
-    config: { scope: 'admin', subject: () => 'all that the cluster knows' },
+    config: { scope: 'admin', subject: () => 'cluster state' },
     schema: {
       operationId: 'backUpCluster',
       tags: ['cluster'],

@@ -94,7 +94,8 @@ export const Index = Type.Object(
   },
 );
 
-const NO_MASTER_YET = 'there is no master now: an election is under way, or a majority of the voters is down';
+const NO_MASTER_YET =
+  'there is no master now: an election is in progress, or a majority of the voters is down';
 
 export function presentBriefly(health: ReturnType<RestBackend['localHealth']>): Static<typeof BriefHealth> {
   return { status: presentHealth(health).status };

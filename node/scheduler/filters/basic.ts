@@ -66,7 +66,7 @@ export function keptKey(demand: Demand, domain: DomainOffer): string {
 export const starvation: Filter = {
   kind: 'gate',
   code: 'starvation',
-  text: 'was reserved for a run that had waited long',
+  text: 'was reserved for a starving run',
   create: () => ({
     prepare: (demand, kept) =>
       kept.size === 0
@@ -78,7 +78,7 @@ export const starvation: Filter = {
 export const dispatchCredit: Filter = {
   kind: 'gate',
   code: 'dispatch-credit',
-  text: 'had refused earlier runs, or not answered yet',
+  text: 'had refused earlier runs, or not acknowledged them yet',
   create: ({ credit }) => {
     if (credit === undefined) return null;
     const hasCredit: Accepts = ({ node }) => credit(node) > 0;

@@ -89,7 +89,7 @@ export class RuntimeFilter {
     if (first === undefined) return null;
     const { size } = new Set([...told, ...found].map(({ program, node }) => keyOf(program, node)));
     const more = size === 1 ? '' : ` (and ${size - 1} more like it)`;
-    return `${nameOf(first.node)} can't start ${first.program.slice(0, SHOWN)}, and others can${more}: install it there, or see what fsched doctor says there`;
+    return `${nameOf(first.node)} can't start ${first.program.slice(0, SHOWN)}, and others can${more}: install it on that node, or run "fsched doctor" there`;
   }
 }
 

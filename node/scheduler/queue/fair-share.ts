@@ -122,7 +122,7 @@ export class FairShare {
       if (limits.ways !== null && ways + Math.min(spec.ways, limits.ways) > limits.ways)
         return `${name} may have ${limits.ways} ways at the same time, and has ${ways}`;
       if (limits.waySecondsPerDay !== null && this.#wayMsToday(account) >= limits.waySecondsPerDay * 1000)
-        return `${name} has used its ${limits.waySecondsPerDay} way-seconds of today`;
+        return `${name} has used its ${limits.waySecondsPerDay} way-seconds for today`;
     }
     return null;
   }

@@ -139,7 +139,7 @@ export async function enterPartition(
 
 const WHAT: Readonly<Record<Exclude<Refusal['step'], 'killed'>, string>> = {
   directory: 'its directory could not be filled',
-  fork: 'no process could be made for it',
+  fork: 'fork failed',
   group: 'it could not be put into its cgroup',
   namespaces: 'it could not be given namespaces',
   view: 'its sandbox could not be built',

@@ -75,7 +75,7 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
     clean = living.length === 0;
     if (clock.monotonicMs() > deadline) {
       const pids = living.map((entry) => entry.pid);
-      logger.warn({ ...names, pids }, 'processes of a run can not be killed');
+      logger.warn({ ...names, pids }, 'processes of a run cannot be killed');
       return living.length === 0;
     }
     killMembers(living, root, known);
@@ -132,7 +132,7 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
     if (clock.monotonicMs() > deadline) {
       logger.warn(
         { uid: user.uid, pids: living?.map(({ pid }) => pid) },
-        'processes of a run can not be killed',
+        'processes of a run cannot be killed',
       );
       return false;
     }
@@ -147,7 +147,7 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
  * kill, too. The next blows then are of one whom they can't reach.
  */
 function strikeAt(user: Ids): () => Promise<boolean> {
-  if (user.uid === 0) throw new Error('root is no user of one run');
+  if (user.uid === 0) throw new Error('root cannot be a per-run user');
   let resisted = false;
   return async () => {
     const reached = await (resisted ? hunt(user) : blow(user)).catch(() => false);

@@ -98,7 +98,7 @@ export class ProcessSupervisor {
       // Also after the group: a program of the daemon's own user may have left it.
       await killAttempt({ runId, attempt, directory, root, user }, { clock, logger });
     } catch (error) {
-      logger.error({ err: error, runId }, 'processes of a run could not be looked for or killed');
+      logger.error({ err: error, runId }, 'processes of a run could not be listed or killed');
     }
   }
 

@@ -176,7 +176,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   const user = identity.kind === 'own' ? formatUidRange(identity.range) : `"${identity.user.name}"`;
   throw new IsolationError(
     'WORK_DIRECTORY',
-    `programs can't be run as ${user} in ${root}: install setpriv (util-linux), name a directory that others reach with --work-dir, or use --run-as root`,
+    `programs can't be run as ${user} in ${root}: install setpriv (util-linux), set --work-dir to a directory that other users can access, or use --run-as root`,
   );
 }
 
@@ -303,7 +303,7 @@ async function makeRoot(directory: string, mode: number): Promise<string> {
     const found = await (mode === 0o700 ? stat(directory) : lstat(directory)).catch(() => null);
     if (found === null) throw error;
     if (!found.isDirectory() || found.uid !== process.geteuid?.()) {
-      const message = `${directory} is not a directory owned by this node's user: remove it, or name another with --work-dir`;
+      const message = `${directory} is not a directory owned by this node's user: remove it, or choose another with --work-dir`;
       throw new IsolationError('WORK_DIRECTORY', message);
     }
   }

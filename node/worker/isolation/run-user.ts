@@ -32,7 +32,7 @@ export async function resolveIdentity(runAs: IsolationOptions['runAs']): Promise
   if (user === null) {
     throw new IsolationError(
       'USER',
-      `there is no user "${runAs}" on this machine to run programs as; make it, or name another with --run-as`,
+      `there is no user "${runAs}" on this machine to run programs as; create it, or choose another with --run-as`,
     );
   }
   if (user.uid === own.uid) return { kind: 'daemon', user };
@@ -55,7 +55,7 @@ export function warningOf(identity: Identity, sandboxed: boolean): string | null
   }
   if (sandboxed) return null;
   const rights =
-    uid === 0 ? 'have all rights on this machine' : 'can read its token and keys and act in its place';
+    uid === 0 ? 'have full control of this machine' : 'can read its token and keys and act in its place';
   return `programs run as the user of the node (${name}) without a sandbox and ${rights}: install bubblewrap, or start the node as root without --run-as`;
 }
 
@@ -78,7 +78,7 @@ async function checkRange(range: UidRange): Promise<UidRange> {
   if (taken === null) return range;
   throw new IsolationError(
     'USER',
-    `the ids ${ids} of runs are not free: ${taken} has some of them; name a free range with --run-uids FIRST-LAST`,
+    `the user ids ${ids} for runs overlap ${taken}; choose a free range with --run-uids FIRST-LAST`,
   );
 }
 

@@ -31,7 +31,7 @@ export function userSweep(dependencies: { readonly clock: Clock; readonly logger
         try {
           if (await task(orphan)) done.add(orphan);
         } catch (err) {
-          logger.warn({ err, ...orphan }, 'files of a run can not be removed');
+          logger.warn({ err, ...orphan }, 'files of a run cannot be removed');
         }
       },
       { concurrency: AT_A_TIME },

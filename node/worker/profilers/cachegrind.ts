@@ -73,7 +73,7 @@ export class CachegrindProfiler implements Profiler {
 
   /** Made when it is needed for the first time, which takes a second. What it lacks may be installed meanwhile. */
   async #findOnePass(): Promise<Outcome<OnePassTool, string>> {
-    if (this.#valgrind === null || this.#toolFolder === null) return fail('there is no valgrind here');
+    if (this.#valgrind === null || this.#toolFolder === null) return fail('valgrind is not installed');
     const found = await findOnePass(this.#valgrind, this.#toolFolder);
     if (!found.ok) this.#onePass = null;
     return found;

@@ -52,7 +52,7 @@ export class OnePassInstrument implements Instrument {
     owner: Owner,
     hasCountsFile = false,
   ): Promise<readonly [string, ...string[]]> {
-    const tool = hasCountsFile ? await this.#deps.tool() : fail('nothing is counted there');
+    const tool = hasCountsFile ? await this.#deps.tool() : fail('counting is not supported there');
     if (!tool.ok) {
       this.#isReplaced = true;
       return this.#deps.substitute.wrap(command, directory, owner);

@@ -270,11 +270,11 @@ export class DiskWatch {
     const maxFiles = this.#limits.files && this.#limits.files + (allowance?.files ?? 0);
     const least = isWhole ? '' : 'at least ';
     if (maxBytes !== null && bytes > maxBytes)
-      return `the run kept more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is the limit on this node; let it write less, or raise --disk-limit`;
+      return `the run stored more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is the limit on this node; write less, or raise --disk-limit`;
     if (maxFiles !== null && files > maxFiles)
-      return `the run kept more than ${maxFiles} files (${least}${files}), which is the limit on this node; let it make fewer, or raise --file-limit`;
+      return `the run stored more than ${maxFiles} files (${least}${files}), which is the limit on this node; create fewer, or raise --file-limit`;
     if (cuts >= CUTS && (maxBytes !== null || maxFiles !== null))
-      return `the run's disk usage could not be counted in time (at least ${mebibytes(bytes)} in ${files} files); let it make fewer files and directories, and hold fewer deleted ones open or mapped`;
+      return `the run's disk usage could not be counted in time (at least ${mebibytes(bytes)} in ${files} files); create fewer files and directories, and close or unmap deleted ones`;
     return null;
   }
 
@@ -294,7 +294,7 @@ export class DiskWatch {
       const kept = mebibytes(largest.usage.bytes);
       this.#end(
         largest,
-        `the run was ended because the disk of its node was nearly full: it used the most of all runs that were still writing, ${kept}; let it write less, or free disk space on the node`,
+        `the run was stopped because the disk of its node was nearly full: it used the most of all runs that were still writing, ${kept}; write less, or free disk space on the node`,
       );
     } else if (this.#fillsOn(this.#low)) this.#endUnseen(going, now);
   }
@@ -322,7 +322,7 @@ export class DiskWatch {
     );
     this.#end(
       chosen,
-      'the run was ended because the disk of its node was nearly full and kept filling, although no run was seen to write: the newest run is stopped first; submit it again, or free disk space on the node',
+      'the run was stopped because the disk of its node was nearly full and kept filling, although no run was seen to write: the newest run is stopped first; submit it again, or free disk space on the node',
     );
   }
 

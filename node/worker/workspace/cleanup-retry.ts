@@ -98,7 +98,7 @@ export class CleanupRetry {
       void this.#removeAside(path).then(
         () => {
           this.#left.delete(path);
-          logger.info({ directory: path }, 'working directory removed after all');
+          logger.info({ directory: path }, 'working directory removed on retry');
         },
         () => this.#again(path, failures + 1),
       );

@@ -215,7 +215,7 @@ test('a node warns when its programs are not kept from it, or from each other', 
     }
   };
   const shared = IS_ROOT
-    ? /have all rights on this machine/
+    ? /have full control of this machine/
     : /can read its token and keys.*install bubblewrap/;
   assert.match(await told(null, 'off'), shared);
   if (!NO_SANDBOX) assert.doesNotMatch(await told(null, 'on'), shared);

@@ -122,7 +122,7 @@ describe('runs for which there are too few ways', () => {
       assert.equal(lease.mask, 0x3ff);
       assert.equal(await rig.mask(lease.group ?? ''), 0x3ff);
       assert.deepEqual([lease.enforcement, lease.ways], ['shared', 1]);
-      assert.equal(lease.reason, 'there are too few ways for all: it shares 10 with 2 other runs');
+      assert.equal(lease.reason, 'ways are scarce: it shares 10 with 2 other runs');
     }
     assert.equal(freeWaysOf(node, 0), 7);
 

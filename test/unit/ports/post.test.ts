@@ -47,7 +47,7 @@ test('nobody is followed to where an answer leads, nor waited for without end', 
   assert.equal(await server.post('127.0.0.1'), 'it answered 302');
   assert.equal(server.seen.length, 1);
   await using silent = await listening(() => {});
-  assert.equal(await silent.post('127.0.0.1', LOOPBACK, 50), 'it did not answer within 50 ms');
+  assert.equal(await silent.post('127.0.0.1', LOOPBACK, 50), 'it did not respond within 50 ms');
 });
 
 test('nothing goes inside by an address or by a name, however it is written, unless it is allowed', async () => {

@@ -321,7 +321,7 @@ describe('npm run predictor:eval', () => {
         ['--train', good, '--test', await file('one.csv', 'name,input_size,cos,exec_time\nf,1,1,1\n')],
         /two points/,
       ],
-      [['--folds', '1'], /--folds 1 is no whole number of at least 2/],
+      [['--folds', '1'], /--folds 1 is not an integer of at least 2/],
       [['--methods', 'magic'], /--methods magic: there are fsched, curve-fit, /],
       [['--truth', 'absolute'], /--truth absolute: there are random, modulo, machine/],
       [['--test', good, '--truth', 'modulo'], /counts\.jsonl can't be read: ENOENT/],

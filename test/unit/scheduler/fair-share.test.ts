@@ -140,7 +140,7 @@ describe('a tenant that has reached a limit', () => {
     clock.advance(2_900);
     assert.equal(shares.obstacle({ tenant: 'a', ways: 1 }), null);
     clock.advance(100);
-    assert.match(shares.obstacle({ tenant: 'a', ways: 1 }) ?? '', /its 10 way-seconds of today/);
+    assert.match(shares.obstacle({ tenant: 'a', ways: 1 }) ?? '', /its 10 way-seconds for today/);
   });
 });
 

@@ -47,7 +47,7 @@ describe('worker/add', () => {
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (ECONNREFUSED)` }, 1],
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (getaddrinfo ENOTFOUND)` }, 40],
       [{ code: 'PROTOCOL', message: `what answers at ${HOST} is no fsched node` }, 5],
-      [{ code: 'TIMEOUT', message: `${HOST} did not answer in time` }, 3000],
+      [{ code: 'TIMEOUT', message: `${HOST} did not respond in time` }, 3000],
     ];
     const heard = await Promise.all(tries.map(([error, lastsMs]) => told(error, lastsMs)));
     assert.equal(new Set(heard.map(({ answer }) => JSON.stringify(answer))).size, 1);

@@ -118,7 +118,7 @@ describe('runs on a disk with room', () => {
     assert.equal(bench.ended.length, 1);
     assert.match(
       bench.ended[0] ?? '',
-      /^a: the run kept more than 1024 MiB on disk \(1050 MiB\).*--disk-limit$/,
+      /^a: the run stored more than 1024 MiB on disk \(1050 MiB\).*--disk-limit$/,
     );
     await bench.clock.pass(30_000);
     assert.equal(bench.ended.length, 1, 'once');
@@ -129,7 +129,7 @@ describe('runs on a disk with room', () => {
     bench.run('a');
     bench.keep('a', 0, { files: 1001 });
     await bench.clock.pass(300);
-    assert.match(bench.ended[0] ?? '', /^a: the run kept more than 1000 files \(1001\).*--file-limit$/);
+    assert.match(bench.ended[0] ?? '', /^a: the run stored more than 1000 files \(1001\).*--file-limit$/);
   });
 
   test('cost nothing when there are none', async () => {
@@ -327,7 +327,7 @@ describe('a program that fills the disk', () => {
       await using bench = await LaunchBench.create({ disk: limits });
       const report = await bench.run(script(body));
       assert.equal(report.state, 'failed');
-      assert.match(report.error ?? '', /^the run kept more than 8 MiB on disk/);
+      assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
     });
   }
 
@@ -346,14 +346,14 @@ describe('a program that fills the disk', () => {
         isolation: { runAs: { first, last: first } },
       });
       const report = await bench.run(source, { command: 'sh' });
-      assert.match(report.error ?? '', /^the run kept more than 8 MiB on disk/);
+      assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
     });
   }
 
   test('with empty files is ended', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(script("for (let i = 0; i < 600; i++) fs.writeFileSync('f' + i, '');"));
-    assert.match(report.error ?? '', /^the run kept more than 500 files/);
+    assert.match(report.error ?? '', /^the run stored more than 500 files/);
   });
 
   test('with names of one file is ended', async () => {
@@ -361,14 +361,14 @@ describe('a program that fills the disk', () => {
     const report = await bench.run(
       script("fs.writeFileSync('f', ''); for (let i = 0; i < 600; i++) fs.linkSync('f', 'f' + i);"),
     );
-    assert.match(report.error ?? '', /^the run kept more than 500 files/);
+    assert.match(report.error ?? '', /^the run stored more than 500 files/);
   });
 
   test('in mappings alone, of a process that nobody waits for, is ended', { skip: NO_MAPPINGS }, async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const mapper = `require('node:child_process').spawn('python3', ['-c', ${JSON.stringify(MAPPER)}, 'f', '20']);`;
     const report = await bench.run(script(mapper));
-    assert.match(report.error ?? '', /^the run kept more than 8 MiB on disk/);
+    assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
   });
 
   test('with one large file is ended by the kernel', async () => {

@@ -146,7 +146,7 @@ describe('a member without the key', () => {
       opened(late),
       fail({
         code: 'NO_KEY',
-        message: 'this node has no key for the secret PASSWORD and asks the other members for it',
+        message: 'this node has no key for the secret PASSWORD and is fetching it from other members',
       }),
     );
     for (const id of [ids.a, ids.b, ids.d]) down.add(id);

@@ -21,7 +21,7 @@ test('a run waits for a node with the labels that it requires, and others pass',
   assert.equal(await placed('r4'), NODE_A);
   const why = (id: string) => scheduler.waitOf(tables.run(id) ?? assert.fail())?.why ?? '';
   assert.match(why('r2'), /needs 9 ways .* has 7 ways/);
-  assert.equal(why('r3'), 'no node with the label gpu=h100 takes runs now');
+  assert.equal(why('r3'), 'no node with the label gpu=h100 accepts runs now');
   hearAll();
 });
 

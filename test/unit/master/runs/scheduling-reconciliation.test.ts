@@ -165,7 +165,7 @@ test('a run whose program failed is tried again, each time later, and then has f
   assert.match(tables.run('r')?.error ?? '', /attempt 1 ended with status 75, and it is tried again/);
   assert.deepEqual(scheduler.waitOf(tables.run('r') ?? assert.fail()), {
     ahead: 0,
-    why: 'it is tried again in 1 s',
+    why: 'it will be retried in 1 s',
   });
   assert.deepEqual(await after(400), ['queued', 1]);
   assert.deepEqual(await after(1_100), ['assigned', 2]);

@@ -152,14 +152,14 @@ describe('the neural model', () => {
     const training = model.train({ tasks: TASKS, seed: 1 }, giveUp.signal);
     assert.deepEqual(await model.train({ tasks: TASKS, seed: 1 }, giveUp.signal), {
       ok: false,
-      error: 'another training is under way',
+      error: 'another training is in progress',
     });
     assert.equal(model.predict([curve], 80_000, GEOMETRY).mode, 'ASSISTED');
     giveUp.abort();
-    assert.deepEqual(await training, { ok: false, error: 'the training was given up' });
+    assert.deepEqual(await training, { ok: false, error: 'the training was cancelled' });
     assert.deepEqual(await model.train({ tasks: TASKS, seed: 1 }, giveUp.signal), {
       ok: false,
-      error: 'the training was given up',
+      error: 'the training was cancelled',
     });
   });
 
@@ -177,7 +177,7 @@ describe('the neural model', () => {
     const training = model.train({ tasks: TASKS, seed: 1 }, signal);
     await model.stop();
     await model.stop();
-    assert.deepEqual(await training, { ok: false, error: 'the training was given up' });
+    assert.deepEqual(await training, { ok: false, error: 'the training was cancelled' });
     assert.equal((await model.train({ tasks: TASKS, seed: 1 }, signal)).ok, false);
     assert.equal(model.predict([curve], 50_000, GEOMETRY).mode, 'BENCHMARKED');
   });

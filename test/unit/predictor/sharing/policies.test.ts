@@ -104,7 +104,7 @@ describe('the benchmark of policies', () => {
   });
 
   test('options that are none are refused with a sentence', () => {
-    assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0 is no whole number of at least 1/);
+    assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0 is not an integer of at least 1/);
     assert.throws(() => parseOptions(['--seed', 'x']), /--seed x/);
     assert.equal(parseOptions(['--help']), 'help');
     assert.deepEqual(parseOptions(['--data', 'a.csv', '--json']), {
