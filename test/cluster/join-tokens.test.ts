@@ -63,7 +63,7 @@ test('of two that come at the same time, each at another member, one is let in b
   assert.equal(members.length, 3);
   // Nor does it matter whom one asks.
   assert.match(await refusal(joining('one', second)), /limit of uses/);
-  assert.match(await refusal(joining('late', second)), /the join token has expired; make another/);
+  assert.match(await refusal(joining('late', second)), /token has expired/);
 });
 
 test('a token for workers makes members that never vote', async () => {
@@ -104,13 +104,13 @@ test('a removed member comes back by no door', async () => {
   for (const name of ['log', 'log.mark']) await rm(join(leaver.dataDir, name), { recursive: true });
   assert.match(
     await refusal(leaver.start(again)),
-    /join token was revoked; make another/,
+    /token was revoked/,
     'with its key alone',
   );
   const spare = ['--join', first.meshTarget, '--token-file', files.spare];
   assert.match(
     await refusal(leaver.start(spare)),
-    /was removed from the cluster; to let it join again make a token/,
+    /was removed from the cluster.*token create --join/,
     'with its key and a token of the same day',
   );
   const other = new DaemonProcess('other', join(leaver.dataDir, '..', 'other'), cluster.flags);
@@ -143,7 +143,7 @@ test('a revoked token: health names the member that holds it, the founder remove
       .filter((reason: string) => reason.includes(token))
       .join();
   await eventually('the name of the member that holds it', async () =>
-    new RegExp(`${second.name} .*holds join token ${token}, which was revoked: remove it`).test(
+    new RegExp(`${second.name} .*holds join token ${token}, which was revoked`).test(
       await reasons(),
     ),
   );

@@ -108,7 +108,7 @@ describe('the doctor', () => {
   test('warns where programs share the user of the node', async () => {
     const user = (await examined({ sandbox: 'off', runAs: OWN_USER }))('user');
     assert.equal(user.state, 'missing');
-    assert.match(user.message, /without a sandbox and (can read its token and keys|have all rights)/);
+    assert.match(user.message, /without a sandbox and (can read its token and keys|have full control)/);
   });
 
   test('looks at the data directory', async () => {
@@ -207,6 +207,6 @@ describe('the doctor', () => {
     assert.equal((await withoutTools({ sandboxNetwork: true }))('network').state, 'missing');
     assert.match((await withoutTools({ allowDial: ['0.0.0.0/0'] }))('network').message, /0\.0\.0\.0\/0/);
     if (process.geteuid?.() === 0)
-      assert.match((await examined({ runAs: 'root', sandbox: 'off' }))('user').message, /all rights/);
+      assert.match((await examined({ runAs: 'root', sandbox: 'off' }))('user').message, /full control/);
   });
 });

@@ -59,7 +59,7 @@ for (const [ways, state] of [
     await mount(root, ways);
     clock.advance(1000);
     const told = () =>
-      partitions.view().state === 'holding' || /start it again/.test(partitions.view().reason ?? '');
+      partitions.view().state === 'holding' || /restart it/.test(partitions.view().reason ?? '');
     await eventually('a look at the mount', async () => told());
     assert.equal(partitions.view().state, state);
     await partitions.stop();

@@ -133,7 +133,7 @@ describe('the pool', () => {
     const a = await take(rig, node, { sensitive: false });
     const b = await take(rig, node, { sensitive: false, domain: 8 });
     assert.equal(a.enforcement, 'shared');
-    assert.match(a.reason ?? '', /gains nothing/);
+    assert.match(a.reason ?? '', /does not benefit/);
     assert.equal(a.group, b.group);
     assert.equal((await rig.groups()).length, 1);
     assert.equal(await rig.mask(a.group ?? '', 0), a.mask);

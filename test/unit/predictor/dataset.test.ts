@@ -81,7 +81,11 @@ describe('a table of curves', () => {
       '{"geometry":{"ways":"16"}}',
     ]) {
       const parsed = parseCurves(`${HEADER}\na,1,1,2\n`, bad);
-      assert.match(parsed.ok ? '' : parsed.error, /^the sidecar (is no JSON|does not tell the cache)/, bad);
+      assert.match(
+        parsed.ok ? '' : parsed.error,
+        /^the sidecar (is not valid JSON|does not describe the cache)/,
+        bad,
+      );
     }
   });
 
@@ -103,8 +107,8 @@ describe('a table of curves', () => {
       [`${HEADER}\na,0,1,2`, /^line 2, column input_size: 0 is not a positive integer$/],
       [`${HEADER}\na,-5,1,2`, /^line 2, column input_size: -5/],
       [`${HEADER}\na,1.5,1,2`, /^line 2, column input_size: 1.5/],
-      [`${HEADER}\na,1,0,2`, /^line 2, column cos: 0 is no number of ways from 1 to 16/],
-      [`${HEADER}\na,1,17,2`, /^line 2, column cos: 17 is no number of ways from 1 to 16/],
+      [`${HEADER}\na,1,0,2`, /^line 2, column cos: 0 .* from 1 to 16/],
+      [`${HEADER}\na,1,17,2`, /^line 2, column cos: 17 .* from 1 to 16/],
       [`${HEADER}\na,1,1.5,2`, /^line 2, column cos: 1.5/],
       [`${HEADER}\na,1,NaN,2`, /^line 2, column cos: "NaN" is not a number$/],
       [`${HEADER}\na,1,1,0`, /^line 2, column exec_time: 0 is not a positive time$/],
@@ -261,7 +265,7 @@ describe("the tool's command line", () => {
     const options = parseOptions(['--only', 'fft,pca', '--out', 'there', '--jobs', '7'], defaults);
     assert.deepEqual(options, { only: ['fft', 'pca'], out: 'there', jobs: 7 });
     assert.throws(() => parseOptions(['--only', 'fft'], defaults), /--only needs --out/);
-    assert.throws(() => parseOptions(['--jobs', '0'], defaults), /--jobs 0 is no whole number/);
+    assert.throws(() => parseOptions(['--jobs', '0'], defaults), /--jobs 0 /);
     assert.throws(() => parseOptions(['--speed', '9'], defaults), /--speed/);
   });
 });

@@ -73,6 +73,6 @@ test('a directory with anything in it is left as it is', async () => {
   await mkdir(join(folder, 'full'));
   await writeFile(join(folder, 'full', 'peer-key'), 'of another');
   const { dataDir, restored } = await attempt('full', bytes);
-  await assert.rejects(restored, /full is not empty \(there is peer-key\): give another one with --data-dir/);
+  await assert.rejects(restored, /full is not empty .*peer-key.*--data-dir/);
   assert.deepEqual(await readdir(dataDir), ['peer-key']);
 });

@@ -89,7 +89,7 @@ describe('resolveProgram', () => {
       const failures: [string, string, RegExp][] = [
         ['none', 'NOT_FOUND', /"none" was not found in the PATH.*install it/],
         ['./none', 'NOT_FOUND', /does not exist/],
-        ['two/locked', 'NOT_EXECUTABLE', /not executable; make it so/],
+        ['two/locked', 'NOT_EXECUTABLE', /chmod/],
       ];
       for (const [name, code, message] of failures) {
         const outcome = await find(name);

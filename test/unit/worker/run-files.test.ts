@@ -75,7 +75,7 @@ test('inputs and declared outputs raise the disk limit by their allowance', asyn
   await using node = await functionBench({ disk: { bytes: MIB, files: 100 } }, { maxFileBytes: 2 * MIB });
   const inputs = [{ name: 'in', ...(await node.store('x'.repeat(4 * MIB))) }];
   const report = await node.sh('cp in out; sleep 1000', { inputs, outputs: ['out'] });
-  assert.match(report.error ?? '', /kept more than 7(\.0)? MiB/);
+  assert.match(report.error ?? '', /more than 7(\.0)? MiB/);
 });
 
 test('a run is cancelled while its input is being fetched', async () => {

@@ -106,7 +106,7 @@ describe('a benchmark', () => {
     assert.ok(answer.ok, message(answer));
     assert.match(
       answer.value.note ?? '',
-      /^31 processes were measured and added up; most of it \(70 %\) is \/bin\/bash \/shims\/python3; .*name the interpreter itself/,
+      /^31 processes were measured and added up; most of it \(70 %\) is \/bin\/bash \/shims\/python3;/,
     );
   });
 

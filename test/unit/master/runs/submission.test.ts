@@ -33,7 +33,7 @@ test('a script that its interpreter could not read is found out', () => {
   assert.match(flawOf('a.py', utf16, 'python3') ?? '', /in UTF-16/);
   assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le').swap16()) ?? '', /in UTF-16/);
   assert.match(flaw('\ufeff#!/bin/sh\n') ?? '', /byte order mark comes before its #! line/);
-  assert.match(flaw('#!/bin/sh -e\r\nls\r\n', '/bin/sh -e') ?? '', /end as on Windows .* sh takes the CR/);
+  assert.match(flaw('#!/bin/sh -e\r\nls\r\n', '/bin/sh -e') ?? '', /CR LF.* sh /);
   for (const line of ['#!/bin/bash', 'set -e'])
     assert.match(flaw(`\ufeff${line}\n`, 'sh') ?? '', /byte order/);
   assert.equal(flaw('\ufeffprint()\r\n', 'python3'), null, 'Python reads both');

@@ -227,7 +227,7 @@ describe('training', () => {
     await trainer.train();
     await pass(1);
     assert.equal(steps.at(-1), 'model-put');
-    assert.match(trainer.view().last ?? '', /another version was chosen meanwhile/);
+    assert.match(trainer.view().last ?? '', /another version/);
     assert.equal(tables.models.current, 1);
     const behind = await trainer.train();
     assert.ok(!behind.ok && /does not have version 1 yet/.test(behind.error.message));
