@@ -19,6 +19,8 @@ const FORMATS = {
   '22e38c2': 'log store 3, snapshot 1',
   '6155459': 'second release',
 };
+/** Prose that is rendered on read, not stored. */
+const RENDERED = ['basis', 'ways_reason'];
 const WITH_SECRET = ['df8b843', '6155459'];
 
 async function submit(node: DaemonProcess, size: number) {
@@ -27,8 +29,9 @@ async function submit(node: DaemonProcess, size: number) {
 }
 
 async function assertServes(node: DaemonProcess, { responses }: Fixture): Promise<void> {
-  // The basis of a slowdown estimate is prose that is rendered on read.
-  const stored = JSON.parse(JSON.stringify(responses), (key, value) => (key === 'basis' ? undefined : value));
+  const stored = JSON.parse(JSON.stringify(responses), (key, value) =>
+    RENDERED.includes(key) ? undefined : value,
+  );
   for (const [path, response] of Object.entries(stored))
     assert.partialDeepStrictEqual((await node.get(path)).json, response);
   assert.ok(`/runs/${(await submit(node, 7)).run_id}` in responses, 'the idempotency key is remembered');
