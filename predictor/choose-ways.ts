@@ -1,5 +1,6 @@
 /** From a predicted curve to a number of ways. Pure. */
 import { expectedAbove, probabilityAbove } from './slowdown-tail.ts';
+import { allocatableTarget, reserveSlowdown } from './system-reserve.ts';
 import type { Prediction } from './types.ts';
 
 /** Below so many free ways in the cluster generosity no longer shrinks (the original's constant). */
@@ -37,6 +38,8 @@ export interface ChoiceOptions {
   readonly confidence?: number;
   /** No more are taken, whatever is needed: for functions of which only the time is known. @default any number */
   readonly most?: number;
+  /** Makes `maxSlowdown`, `expected` and `atMost` relative to a cache with this many more ways. @default 0 */
+  readonly reservedWays?: number | undefined;
 }
 
 export interface WayChoice {
@@ -73,7 +76,8 @@ export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): W
   const price = options.price ?? Number.NEGATIVE_INFINITY;
   const { slowdown } = prediction;
   const all = Math.max(1, slowdown.length);
-  const aimed = aimedSlowdown(maxSlowdown, prediction);
+  const reserve = reserveSlowdown(slowdown, options.reservedWays);
+  const aimed = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
   const needed = leastCost(prediction, aimed, options.risk ?? DEFAULT_RISK);
   const ways = Math.min(stretch(slowdown, needed, price), options.most ?? all);
   const expected = slowdown[ways - 1] ?? 1;
@@ -82,11 +86,14 @@ export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): W
   return {
     ways,
     needed,
-    expected,
+    expected: expected * reserve,
     // Of few that are very slow the mean knows more than the quantile.
-    atMost: Math.max(expected, sure),
+    atMost: Math.max(expected, sure) * reserve,
     risk,
-    why: explain({ ways, needed, all, maxSlowdown, aimed, price, risk }),
+    why:
+      reserve > maxSlowdown
+        ? `no partition stays within ${percent(maxSlowdown - 1)} of the full cache: without the ways of the system reserve, it is predicted to be ${percent(reserve - 1)} slower`
+        : explain({ ways, needed, all, maxSlowdown, aimed: aimed * reserve, price, risk }),
   };
 }
 

@@ -48,6 +48,8 @@ export interface CacheGeometry {
   readonly l2Bytes?: number;
   /** Whether the last-level cache keeps a copy of every line in L2. Absent if unknown. */
   readonly inclusive?: boolean;
+  /** Ways that the cache has beyond `ways`, and that its node reserves for the rest of the system. Absent if none. */
+  readonly reservedWays?: number;
 }
 
 /** A quantile of the slowdown for 1..ways ways; never rises, the last is 1. */

@@ -12,10 +12,13 @@ export function reportedChoice({
   const choice = assignment?.choice ?? spec.choice;
   // Without a choice in the assignment, the ways may have been sized for another cache.
   const hadWays = assignment?.choice !== undefined && assignment.ways >= assignment.choice.needed;
-  return (
-    choice && { ...choice, guaranteed: hadWays && !isBestEffort(spec) && result?.enforcement === 'enforced' }
-  );
+  const isEnforced = hadWays && !isBestEffort(spec) && result?.enforcement === 'enforced';
+  return choice && { ...choice, guaranteed: isEnforced && !missesTarget(choice) };
 }
+
+/** With the system reserve, even the largest partition can be too small. */
+const missesTarget = ({ expectedSlowdown, maxSlowdown }: RunChoice): boolean =>
+  expectedSlowdown > maxSlowdown;
 
 /** A clause, which also tells what the run would have had alone; null: of a benchmark, which names its ways. */
 export function whyWays({ spec, assignment, result }: Run): string | null {
@@ -29,6 +32,8 @@ export function whyWays({ spec, assignment, result }: Run): string | null {
   const { needed, maxSlowdown, expectedSlowdown } = choice;
   if (result?.enforcement === 'unenforced')
     return `it is predicted to need ${plural(needed, 'way')}; its node enforced no partition, so no slowdown limit applied`;
+  if (yields !== true && missesTarget(choice) && choice.ways >= needed)
+    return `no partition keeps it within ${percent(maxSlowdown)} of its time with the whole cache; with ${plural(choice.ways, 'way')} it is predicted to be ${percent(expectedSlowdown)} slower`;
   const enough = `${result === null ? 'if enforced, ' : ''}${plural(needed, 'way')} ${needed === 1 ? 'keeps' : 'keep'} it within ${percent(maxSlowdown)} of its time with the whole cache`;
   if (assignment === null) return enough;
   const alone = `alone it would have had ${choice.ways} and been ${percent(expectedSlowdown)} slower than with the whole cache`;

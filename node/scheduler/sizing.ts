@@ -1,6 +1,7 @@
 /** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common one. */
 import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
 import type { Known } from '../../predictor/sharing/together.ts';
+import { allocatableTarget, reserveSlowdown } from '../../predictor/system-reserve.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
 import { geometryKey, leastWays } from './capacity/offers.ts';
@@ -12,7 +13,12 @@ type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
 /** The planner returns the same object for a curve until its evidence changes. */
 const neededByCurve = new WeakMap<Known, Map<number, number>>();
 
-function neededWays(known: Known, maxSlowdown: number): number {
+/** A guarantee is relative to the physical cache, so it also pays for the system reserve. */
+const reserveFor = (demand: Demand, known: Known, cache: CacheGeometry): number =>
+  isBestEffort(demand) ? 1 : reserveSlowdown(known.believed.slowdown, cache.reservedWays);
+
+function neededWays(known: Known, choice: RunChoice, reserve: number): number {
+  const maxSlowdown = allocatableTarget(choice.maxSlowdown, reserve);
   const byTarget = neededByCurve.get(known) ?? new Map<number, number>();
   const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.believed, { maxSlowdown }).needed;
   neededByCurve.set(known, byTarget.set(maxSlowdown, needed));
@@ -25,7 +31,8 @@ export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand 
   if (!choice || !demand.sensitive || expected === undefined) return demand;
   const choose = (cache: CacheGeometry): WayRange => {
     const known = expected(demand, cache);
-    const needed = known === null ? choice.needed : neededWays(known, choice.maxSlowdown);
+    const needed =
+      known === null ? choice.needed : neededWays(known, choice, reserveFor(demand, known, cache));
     if (needed === choice.needed) return { wanted: demand.ways, least: leastWays(demand) };
     const allowed = tenantWays?.(demand)?.[isBestEffort(demand) ? 'free' : 'limit'] ?? needed;
     const ways = Math.min(needed, allowed);
@@ -51,12 +58,16 @@ export function placedChoice(
   const { choice } = demand;
   const known = choice && expected?.(demand, cache);
   if (!choice || !known) return null;
-  const needed = neededWays(known, choice.maxSlowdown);
+  const reserve = reserveFor(demand, known, cache);
+  const needed = neededWays(known, choice, reserve);
   const keepsWays = isBestEffort(demand) && needed === choice.needed;
   const resized = demand.yields === true ? needed : granted;
   const ways = keepsWays ? Math.min(choice.ways, cache.ways) : resized;
-  const expectedSlowdown = known.believed.slowdown[ways - 1] ?? 1;
-  const atMost = Math.max(expectedSlowdown, quantileCurve(known.believed, DEFAULT_CONFIDENCE)[ways - 1] ?? 1);
+  const expectedSlowdown = (known.believed.slowdown[ways - 1] ?? 1) * reserve;
+  const atMost = Math.max(
+    expectedSlowdown,
+    (quantileCurve(known.believed, DEFAULT_CONFIDENCE)[ways - 1] ?? 1) * reserve,
+  );
   if (
     keepsWays &&
     ways === choice.ways &&

@@ -102,11 +102,7 @@ test('a removed member comes back by no door', async () => {
   const again = ['--join', first.meshTarget, '--token-file', files.one];
   assert.match(await refusal(leaver.start(again)), /was removed from its cluster/, 'with its data');
   for (const name of ['log', 'log.mark']) await rm(join(leaver.dataDir, name), { recursive: true });
-  assert.match(
-    await refusal(leaver.start(again)),
-    /token was revoked/,
-    'with its key alone',
-  );
+  assert.match(await refusal(leaver.start(again)), /token was revoked/, 'with its key alone');
   const spare = ['--join', first.meshTarget, '--token-file', files.spare];
   assert.match(
     await refusal(leaver.start(spare)),
@@ -143,9 +139,7 @@ test('a revoked token: health names the member that holds it, the founder remove
       .filter((reason: string) => reason.includes(token))
       .join();
   await eventually('the name of the member that holds it', async () =>
-    new RegExp(`${second.name} .*holds join token ${token}, which was revoked`).test(
-      await reasons(),
-    ),
+    new RegExp(`${second.name} .*holds join token ${token}, which was revoked`).test(await reasons()),
   );
   await rm(copy, { force: true });
   await eventually('that nobody holds it', async () => (await reasons()) === '');

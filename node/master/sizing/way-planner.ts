@@ -122,7 +122,11 @@ export class WayPlanner {
     const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
     const price = generosity(freeWays);
     const equalShare = this.#equalShare(geometry);
-    const options = { maxSlowdown, ...(!this.#getsSpareWays(prediction, seen) && { price }) };
+    const options = {
+      maxSlowdown,
+      ...(!this.#getsSpareWays(prediction, seen) && { price }),
+      ...(question.maxSlowdown !== null && { reservedWays: domain?.reservedWays }),
+    };
     const choice = seen === null ? null : chooseWays(seen, options);
     const isGuaranteed = question.maxSlowdown !== null && choice !== null;
     // The pool cannot guarantee even one way.

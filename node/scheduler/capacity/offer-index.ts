@@ -288,11 +288,15 @@ export class Offers {
 const shelfKey = (of: Shelf | DomainOffer): string => `${geometryKey(of)} ${of.minWays ?? 1}`;
 
 /** Equivalent to comparing keys, without building a string for every change of an offer. */
-const belongsOn = (shelf: Shelf, { ways, wayBytes, l2Bytes, inclusive, minWays = 1 }: DomainOffer): boolean =>
+const belongsOn = (
+  shelf: Shelf,
+  { ways, wayBytes, l2Bytes, inclusive, reservedWays, minWays = 1 }: DomainOffer,
+): boolean =>
   shelf.ways === ways &&
   shelf.wayBytes === wayBytes &&
   shelf.l2Bytes === l2Bytes &&
   shelf.inclusive === inclusive &&
+  shelf.reservedWays === reservedWays &&
   shelf.minWays === minWays;
 
 const hasRoom = ({

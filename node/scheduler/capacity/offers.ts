@@ -14,6 +14,7 @@ import type { NodeId } from '../../consensus/types.ts';
 import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
+import { popCount } from '../../llc/masks.ts';
 import { baseCpus, roundCpus } from '../../state/cpus.ts';
 import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
 import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
@@ -56,15 +57,22 @@ export interface DomainOffer extends CacheGeometry {
 /** Of a domain among those of all nodes. */
 export const keyOf = ({ node, domain }: Pick<DomainOffer, 'node' | 'domain'>): string => `${node} ${domain}`;
 
-export const geometryOf = ({ ways, wayBytes, l2Bytes, inclusive }: CacheGeometry): CacheGeometry => ({
+export const geometryOf = ({
+  ways,
+  wayBytes,
+  l2Bytes,
+  inclusive,
+  reservedWays,
+}: CacheGeometry): CacheGeometry => ({
   ways,
   wayBytes,
   ...(l2Bytes !== undefined && { l2Bytes }),
   ...(inclusive !== undefined && { inclusive }),
+  ...(reservedWays !== undefined && { reservedWays }),
 });
 
-export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive }: CacheGeometry): string =>
-  `${ways} ${wayBytes} ${l2Bytes} ${inclusive}`;
+export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive, reservedWays }: CacheGeometry): string =>
+  `${ways} ${wayBytes} ${l2Bytes} ${inclusive} ${reservedWays}`;
 
 /** Pools have these limits on every node. */
 const LIMITS = DEFAULT_POOL_LIMITS;
@@ -99,7 +107,19 @@ export function offersOf(
     const byItsWord = toldOf(node, runs).on(node);
     const byOurs = lent.map((each) => each.on(node));
     return domains.map(
-      ({ id, ways: all, freeWays, wayBytes, cpus, minWays, l2Bytes, inclusive, cores, partitions }) => {
+      ({
+        id,
+        ways: all,
+        freeWays,
+        wayBytes,
+        cpus,
+        minWays,
+        l2Bytes,
+        inclusive,
+        cores,
+        partitions,
+        masks,
+      }) => {
         const there = byItsWord.get(id) ?? NOTHING_LENT;
         const lentThere = lentWays(there, minWays);
         const ways = Math.min(all, freeWays + lentThere);
@@ -129,6 +149,7 @@ export function offersOf(
           ...(labels !== undefined && { labels }),
           ...(l2Bytes !== undefined && { l2Bytes }),
           ...(inclusive !== undefined && { inclusive }),
+          ...(masks.reserve !== 0 && { reservedWays: popCount(masks.reserve) }),
         };
       },
     );

@@ -10,6 +10,28 @@ const slope = (from: number, ways = 16): number[] =>
 const cliff = (at: number, height: number, ways = 16): number[] =>
   Array.from({ length: ways }, (_, i) => (i + 1 < at ? height : 1));
 
+describe('with a system reserve', () => {
+  /** 1 % slower for each way that it lacks. */
+  const falling = Array.from({ length: 14 }, (_, i) => 1.01 ** (13 - i));
+
+  test('a falling curve gets the ways that meet the target on the physical cache', () => {
+    assert.equal(chooseWays(sure(falling)).ways, 10);
+    const { ways, expected, atMost } = chooseWays(sure(falling), { reservedWays: 2 });
+    assert.equal(ways, 12);
+    for (const slowdown of [expected, atMost]) assert.ok(Math.abs(slowdown - 1.01 ** 4) < 1e-9);
+  });
+
+  test('a cliff that ends before the last way costs nothing', () => {
+    const { ways, expected } = chooseWays(sure(cliff(13, 1.8, 14)), { reservedWays: 2 });
+    assert.deepEqual([ways, expected], [13, 1]);
+  });
+
+  test('an unreachable target gets all ways and the true slowdown', () => {
+    const { ways, expected } = chooseWays(sure(falling), { reservedWays: 2, maxSlowdown: 1.01 });
+    assert.deepEqual([ways, expected.toFixed(4)], [14, '1.0201']);
+  });
+});
+
 describe('chooseWays', () => {
   test('takes the fewest ways within the allowed slowdown', () => {
     assert.equal(chooseWays(sure(new Array(16).fill(1))).ways, 1);

@@ -20,8 +20,8 @@ const submitted = {
 };
 const placed = { ...submitted, needed: 12, ways: 12, atMost: 1.04 };
 
-function finished(enforcement: Enforcement, spec: Partial<RunSpec> = {}, ways = 12) {
-  const assignment = { node: 'n1', domain: 0, ways, term: 1, attempt: 1, atMs: 1, choice: placed };
+function finished(enforcement: Enforcement, spec: Partial<RunSpec> = {}, ways = 12, choice = placed) {
+  const assignment = { node: 'n1', domain: 0, ways, term: 1, attempt: 1, atMs: 1, choice };
   const created = createRun(specOf({ choice: submitted, ...spec }), assignment);
   const run = { ...created, state: 'succeeded' as const, result: resultOf({ enforcement }) };
   return presentRunDetail({ run, stdout: null, stderr: null });
@@ -49,6 +49,12 @@ test('an unenforced, shared, best-effort or undersized run shows no bound', () =
     assert.doesNotMatch(describeChoice(choice), /1\.04/);
   }
   assert.doesNotMatch(finished('unenforced').ways_reason ?? '', /%/);
+});
+
+test('a run whose target no partition meets is not reported as guaranteed', () => {
+  const run = finished('enforced', {}, 12, { ...placed, expectedSlowdown: 1.08, atMost: 1.08 });
+  assert.equal(run.choice?.guaranteed, false);
+  assert.match(run.ways_reason ?? '', /^no partition.* 8 %/);
 });
 
 test('a prediction for an unenforced cache has no bound', () => {

@@ -164,6 +164,23 @@ describe('a virtual machine', () => {
 });
 
 describe('guaranteed runs', () => {
+  test('allow for the system reserve, unlike best-effort runs', async () => {
+    const falling: typeof expected = (_demand, { ways }) => ({
+      believed: { slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)), quantiles: [] },
+    });
+    const masks = { reserve: 0xc000, foreign: 0, io: 0, pool: 0 };
+    const nodes = [server(NODE_A, 4, [{ freeWays: 14, masks }])];
+    const place = async (changes: Partial<RunSpec>) => {
+      const { scheduler, apply } = setUp({ nodes, expected: falling });
+      apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [NODE_A] });
+      const run = await scheduler.admit(spec('r', changes));
+      const { ways, choice } = (run.ok && run.value.assignment) || assert.fail();
+      return [ways, choice?.needed, choice?.atMost.toFixed(4)];
+    };
+    assert.deepEqual(await place(guaranteed(10)), [12, 12, '1.0406']);
+    assert.deepEqual(await place({ ...guaranteed(10), yields: true }), [10, 10, '1.0406']);
+  });
+
   test('get the ways that each cache needs, and record that choice', async () => {
     const { admit } = cluster(server(NODE_A, 1, [{ ways: 15, wayBytes: 7 * MiB }]), server(NODE_B, 4, [{}]));
     const runs = [await admit(guaranteed(4)), await admit(guaranteed(4))];

@@ -126,6 +126,18 @@ test('a function that was only timed gets no more than an equal share, whatever 
   }
 });
 
+test('only a guarantee allows for the system reserve', () => {
+  const predictor = new FakePredictor();
+  const slowdown = Array.from({ length: 16 }, (_, index) => 1.01 ** (15 - index));
+  predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
+  const { apply, planner, state } = setUp(predictor);
+  state.domains = [{ ...DOMAIN, reservedWays: 2 }];
+  apply({ type: 'profile-put', profile: PROFILE });
+  const needed = (maxSlowdown: number | null) =>
+    planner.plan(TASK, { ...question, maxSlowdown }).choice?.needed;
+  assert.deepEqual([needed(null), needed(1.05)], [12, 14]);
+});
+
 test('the memory bandwidth that a run may need is that of the next less cache, at the nearest input size', () => {
   const profile = (
     inputSize: number,
