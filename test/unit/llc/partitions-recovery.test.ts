@@ -48,7 +48,7 @@ describe('the loss of resctrl', () => {
     assert.equal(node.view().state, 'lost');
     assert.equal(lease.enforcement, 'unenforced');
     assert.match(lease.recorded.reason ?? '', /unmounted/);
-    assert.ok(rig.log.some(({ level, message }) => level === 'error' && /not enforced/.test(message)));
+    assert.ok(rig.log.some(({ level, message }) => level === 'error' && /no longer enforced/.test(message)));
     const meanwhile = await take(rig, node, { ways: 3 });
     assert.equal(meanwhile.enforcement, 'unenforced');
     assert.equal(freeWaysOf(node, 0), 5);

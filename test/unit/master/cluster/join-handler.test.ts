@@ -253,7 +253,7 @@ test('who was called in by a dead token is refused with what to do', async () =>
   const { admission } = setUp({ revokedAtMs: 3 });
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER));
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
-  assert.match(answer.error.message, /revoked; make another/);
+  assert.match(answer.error.message, /revoked.*token create --join/);
 });
 
 test('addresses are multiaddrs of TCP', async () => {

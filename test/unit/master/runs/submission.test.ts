@@ -28,10 +28,10 @@ test('a command comes from the extension, from the #! line, or is the compiled p
 test('a script that its interpreter could not read is found out', () => {
   const flaw = (text: string | Buffer, command: string | null = null): string | null =>
     flawOf('a', Buffer.from(text), command);
-  assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le')) ?? '', /in UTF-16.* save a as UTF-8/);
+  assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le')) ?? '', /UTF-16.* save a as UTF-8/);
   const utf16 = Buffer.from('\ufeffprint()\n', 'utf16le');
-  assert.match(flawOf('a.py', utf16, 'python3') ?? '', /in UTF-16/);
-  assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le').swap16()) ?? '', /in UTF-16/);
+  assert.match(flawOf('a.py', utf16, 'python3') ?? '', /UTF-16/);
+  assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le').swap16()) ?? '', /UTF-16/);
   assert.match(flaw('\ufeff#!/bin/sh\n') ?? '', /byte order mark comes before its #! line/);
   assert.match(flaw('#!/bin/sh -e\r\nls\r\n', '/bin/sh -e') ?? '', /CR LF.* sh /);
   for (const line of ['#!/bin/bash', 'set -e'])
