@@ -65,10 +65,12 @@ function summary({
   ]);
 }
 
-const formatInterval = (interval: Interval | null): string =>
-  interval === null
-    ? 'not measured'
-    : `${interval.median.toFixed(2)}x (${interval.low.toFixed(2)} to ${interval.high.toFixed(2)})`;
+/** A prediction from the latency curve has no uncertainty estimate, and a band of zero width would claim certainty. */
+function formatInterval(interval: Interval | null): string {
+  if (interval === null) return 'not measured';
+  const { median, low, high } = interval;
+  return `${median.toFixed(2)}x${low === high ? '' : ` (${low.toFixed(2)} to ${high.toFixed(2)})`}`;
+}
 
 function plotLatency({ latency, usableBytes }: CacheReport): string[] {
   const top = Math.max(...latency.map(({ nanoseconds }) => nanoseconds));

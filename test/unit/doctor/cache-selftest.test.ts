@@ -57,6 +57,7 @@ test('the self-test exposes partitions that have no effect', async () => {
 
 test('the self-test finds the usable cache of a one-core guest, and lists what it cannot measure', async () => {
   const report = await selftest({ enforcement: 'unenforced', neighbourCpus: [] }, () => 4 * MiB);
+  assert.doesNotMatch(describeCacheReport(report).join('\n'), /\((\S+) to \1\)/);
   assert.equal(report.usableBytes, 4 * MiB);
   assert.deepEqual(
     report.scenarios.map(({ notMeasured }) => notMeasured === null),
