@@ -11,8 +11,8 @@ export const DEFAULT_MAX_SLOWDOWN = 1.05;
 export const DEFAULT_CONFIDENCE = 0.9;
 /**
  * What is risked against what is spent, both in shares of the cache: a run that is slower than allowed is as bad as so
- * many caches. Above 1, so that what is certain to be too slow is never taken; what more of it buys is drawn in
- * docs/predictor.md.
+ * many caches. Above 1, so that what is certain to be too slow is never taken; `npm run predictor:trade-off` plots
+ * other values.
  */
 export const DEFAULT_RISK = 2;
 /** For each time its own length that a run is slower beyond what is allowed, in caches. */

@@ -44,7 +44,7 @@ export interface Divided {
 
 /**
  * What it costs that a function is slower than allowed, in times its own length. More keeps more of them within it,
- * and makes others slower: so much costs all together next to nothing (docs/benchmarks.md).
+ * and makes others slower: this value costs almost no total throughput in `npm run bench:policy`.
  */
 export const DEFAULT_PROMISE = 0.1;
 

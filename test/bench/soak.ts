@@ -1,7 +1,7 @@
 /**
  * Whether memory and disk of three daemons stay flat under a load that goes on:
  *
- *     npm run bench:soak [-- --minutes 15 --rate 25 --keep-runs 10000 --svg docs/soak.svg]
+ *     npm run bench:soak [-- --minutes 15 --rate 25 --keep-runs 10000 --svg soak.svg]
  *
  * Trivial runs are submitted at that rate, a second; now and then it is looked at what each node holds.
  */

@@ -62,12 +62,13 @@ export function failoverSvg(results: readonly Result[]): string {
       `<text x="${PLOT.left + 32}" y="${at}">${label}<tspan class="soft" x="${PLOT.left + 170}">median: ${medians.join(', ')}</tspan></text>`,
     );
   }
+  const legend = results.some(({ nodes }) => nodes > fewest) ? '; dashed: the larger cluster' : '';
   return svgPage({
     width: WIDTH,
     height: HEIGHT,
     label: 'Share of the trials in which writes were accepted again, by the time since the master was lost',
-    title: 'How long no write is accepted when the master goes',
-    subtitle: 'share of the trials in which writes go on, by time; dashed: the larger cluster',
+    title: 'Time without writes after losing the master',
+    subtitle: `share of trials in which writes have resumed, by time${legend}`,
     lines: Object.fromEntries(SHOWN.map(({ scenario, colours }) => [scenario, colours])),
     parts,
   });

@@ -71,7 +71,7 @@ function rowsOf(result: DayResult): readonly (readonly [string, string])[] {
     ['longest queue', `${result.longestQueue}`],
     ['fairness between tenants', result.fairness.toFixed(3)],
     [
-      'gossip that a node hears',
+      'gossip received per node',
       `${gossip.messagesPerSecond.toFixed(0)} messages and ${(gossip.bytesPerSecond / 1024).toFixed(1)} KiB a second`,
     ],
   ];
