@@ -77,6 +77,7 @@ test('a failing call is found in the logs by its id, and the next call works', a
   assert.doesNotMatch(logs, /unrelated/);
   const { cursor } = (await node.get('/functions/one/logs')).json;
   assert.deepEqual((await node.get(`/functions/one/logs?cursor=${cursor}`)).json.entries, []);
+  assert.equal((await node.get('/functions/one/logs?cursor=a%20b')).status, 400);
   for (const [event, failure] of [
     [{ exit: 1 }, 'crash'],
     [{ sleep: 600 }, 'timeout'],

@@ -32,8 +32,13 @@ const LogAnswer = {
 };
 
 const LogQuery = Type.Object({
+  // It grows with the number of nodes, so only the server's header limit bounds it.
   cursor: Type.Optional(
-    Type.String({ maxLength: 12_000, description: 'The cursor of an earlier response.' }),
+    Type.String({
+      pattern: '^[A-Za-z0-9.-]*$',
+      description: 'The cursor of an earlier response.',
+      'x-expected': 'the "cursor" value of an earlier response',
+    }),
   ),
   request_id: Type.Optional(
     Type.String({ maxLength: 128, description: 'Only the call with this id or id prefix.' }),
