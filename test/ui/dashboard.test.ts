@@ -82,8 +82,17 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     await master.kill('SIGKILL');
     const next = await cluster.master();
     await page.getByRole('status').getByText(`${next.name} is master`).waitFor();
-    await next.post('/submit', { function_name: 'nap', parameters: { input_size: 1 } });
-    await page.getByRole('row', { name: /nap@1 1 succeeded/ }).waitFor();
+    const { status, json } = await next.post('/submit', {
+      function_name: 'nap',
+      parameters: { input_size: 1 },
+    });
+    assert.equal(status, 202, JSON.stringify(json));
+    // The run may first be placed on the dead master, which adds its attempt number to the row.
+    const link = page.locator(`a[href$="${json.run_id}"]`);
+    await page
+      .getByRole('row', { name: /succeeded/ })
+      .filter({ has: link })
+      .waitFor();
   });
 
   await t.test('a node that is away is said to be, and the page goes on when it is back', async () => {
