@@ -97,9 +97,11 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
 
   await t.test('a node that is away is said to be, and the page goes on when it is back', async () => {
     await node.kill('SIGKILL');
-    await page.getByText('not responding').waitFor();
+    // The open view reports it too, as soon as its own request fails.
+    const notice = page.getByText('not responding').first();
+    await notice.waitFor();
     await node.start(['--rest', new URL(node.rest).host]);
-    await page.getByText('not responding').waitFor({ state: 'detached' });
+    await notice.waitFor({ state: 'detached' });
     await page.getByRole('row', { name: /nap/ }).first().waitFor();
   });
   assert.deepEqual(complaints, []);
