@@ -42,7 +42,9 @@ test('members find a node behind a port forward by what it announces, and anothe
   );
   const [, , , , port] = (told[0] ?? '').split('/');
   // It knows the second only, over IPv6, and has to find the first by the table of members.
-  await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile]);
+  // Nothing listens at its announced address, so the first cannot connect to it before it has dialled.
+  const unreachable = ['--announce', `127.0.0.5:${await ownPort()}`];
+  await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile, ...unreachable]);
   await cluster.untilVoters(3);
   await eventually('both others come by way of the forward', () => door.connections() >= 2);
   const { members } = (await second.get('/cluster')).json;
