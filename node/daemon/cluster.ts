@@ -119,7 +119,7 @@ export const otlpResource = (name: string, node: string): Record<string, string>
   'fsched.node.name': name,
 });
 
-/** Null: nobody collects traces, and nothing of what would tell them is loaded. */
+/** Returns null, without loading the tracing library, if no collector is configured. */
 async function openTracing(
   { otlpEndpoint: endpoint, name }: NodeConfig,
   { node, logger }: { readonly node: string; readonly logger: Logger },

@@ -9,13 +9,13 @@ import type { DaemonLog } from './log.ts';
 
 export interface StartOptions {
   readonly logger: DaemonLog;
-  /** PATH, where programs are looked for. */
+  /** The PATH in which programs are looked up. */
   readonly searchPath: string;
   /** LANG of the programs that are run. @default C.UTF-8 */
   readonly lang?: string | undefined;
   /** The daemon's variables, from which builds take registry, proxy and CA settings. @default none */
   readonly environment?: Environment;
-  /** For tests that look behind the emulated kernel, or break it. @default see `ChoiceDependencies` */
+  /** Lets tests inspect the emulated kernel or inject faults into it. @default see `ChoiceDependencies` */
   readonly emulate?: Emulate;
 }
 

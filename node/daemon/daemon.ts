@@ -32,24 +32,24 @@ export interface Daemon {
     readonly function_urls?: string;
   };
   /**
-   * To be called before a `stop` that can wait: hands leadership over and waits for runs, so that nobody misses the node.
-   * `hurry`: what isn't over is given back at once.
+   * Prepares a graceful `stop`: transfers the leadership and waits for runs. When `hurry` aborts, unfinished runs are
+   * returned to the queue immediately.
    */
   leave(hurry: AbortSignal): Promise<void>;
-  /** Stops the parts in reverse order; calling it again waits for the same end. */
+  /** Stops the components in reverse order. Idempotent. */
   stop(): Promise<void>;
-  /** Reads the certificate of REST again. */
+  /** Reloads the REST certificate. */
   reload(): Promise<void>;
-  /** Takes over what of a new configuration may change while it runs, and says what may not. */
+  /** Applies the options that can change at run time, and reports those that need a restart. */
   configure(next: NodeConfig): ConfigChanges;
-  /** Resolves when the node can't go on (its disk broke): stop it and end with an error. */
+  /** Resolves on a fatal error, such as a disk failure. The caller should stop the daemon and exit with an error. */
   readonly failed: Promise<Error>;
 }
 
 const SERVING_WITHIN_MS = 1_000;
 
 /**
- * A damaged log is mended with the help of the others, where there are any.
+ * Starts a node. A damaged log is rebuilt from the other members, if there are any.
  * @throws StartError, LogStoreError, RestServerError, MeshError: each message says what to do
  */
 export async function startDaemon(config: NodeConfig, options: StartOptions): Promise<Daemon> {
@@ -105,7 +105,7 @@ async function buildParts(context: Context) {
   const ensureBlob = (sha256: string): Promise<boolean> => sync.keeper.ensure(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
-  // A node that has not yet applied its own admission cannot know, and takes the safe side.
+  // A node that has not yet applied its own admission cannot know this, so it makes the safer assumption.
   const predatesProxy = (): boolean =>
     cluster.tables.foundedLevel === undefined && cluster.tables.member(cluster.mesh.id) !== undefined;
 
@@ -142,15 +142,15 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
 }
 
 /**
- * Who reads `ready` sends requests: a founder is its own master within a few milliseconds, and a member hears of
- * its master with the next heartbeat. Where there is none, waiting longer would not help.
+ * Waits briefly for a master, because clients send requests as soon as they see `ready`. A founder elects itself
+ * within milliseconds, and a member learns of the master with the next heartbeat; waiting longer would not help.
  */
 function untilServing(consensus: ConsensusDriver<ApplyResult>, tables: Tables, self: string): Promise<void> {
   const serves = (): boolean => {
     const { leader, ready } = consensus.status();
     // The only member of a cluster raises the feature level at once.
     if (tables.members().length === 1 && tables.featureLevel < SUPPORTED_LEVEL) return false;
-    // Who leads serves only once it is ready to.
+    // A leader serves requests only once it is ready.
     return leader !== null && (leader !== self || ready) && tables.member(self) !== undefined;
   };
   return new Promise((resolve) => {

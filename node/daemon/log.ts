@@ -1,22 +1,22 @@
 import { LOG_LEVELS, type LogLevel } from '../../protocols/schema/fields.ts';
 import type { Logger } from '../lib/ports.ts';
 
-/** What all parts of a daemon's log have in common. */
+/** Settings that a logger shares with its children. */
 export interface LogSettings {
   level: LogLevel;
-  /** The id of the trace that a run belongs to. Absent: nobody collects traces. */
+  /** Returns the trace id of a run. Absent if tracing is disabled. */
   traceOfRun?: (runId: string) => string | null;
 }
 
 /**
- * The log of a daemon, whose level can be changed while it runs. Children share it; those of pino would keep the level
- * that they were made with. Lines about a run tell its trace, where there is one.
+ * The daemon's logger, whose level can change at run time. Its children share the level, whereas pino's children keep
+ * the level that they were created with. Lines about a traced run include the trace id.
  */
 export class DaemonLog implements Logger {
   readonly #shared: LogSettings;
   readonly #sink: Logger;
 
-  /** @param sink writes all that it is given, whatever its level */
+  /** @param sink must write every line, whatever its level */
   constructor(shared: LogSettings, { sink }: { readonly sink: Logger }) {
     this.#shared = shared;
     this.#sink = sink;

@@ -15,7 +15,6 @@ import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
 
-/** So long a webhook may take to answer. */
 const WEBHOOK_TIMEOUT_MS = 15_000;
 
 export type MasterParts = ReturnType<typeof createMasterRole>;

@@ -28,7 +28,7 @@ export async function openMembership(
     { ownFile: join(config.dataDir, 'join-token'), givenFile: config.tokenFile },
     { tables, clock, logger: log('membership') },
   );
-  // Ends what it runs and reports none of it: the master queues it again elsewhere.
+  // Kills this node's runs without reporting them. The master requeues them on other nodes.
   const onRemoved = (): void => {
     worker.abandonAll();
     keyKeeper.forget();

@@ -69,7 +69,7 @@ export function createPeerServices(
     ...{ mesh, board, self, changed, clock },
     members: () => tables.members().length,
   });
-  // Whoever says that there is another is not believed: this node looks itself, and ends only if it finds an older one.
+  // A peer's report of a duplicate identity is not trusted. This node checks, and exits only if the other is older.
   const meetTwin = async (addresses: readonly string[]): Promise<void> => {
     const twin = await mesh.findTwin(addresses);
     if (twin === null) return;
@@ -96,7 +96,7 @@ export async function startMesh(
   const { rest } = parts;
   const { self, control, pushGate } = parts;
 
-  // Nobody listens for this node yet, so whoever answers with its key where it was last is another process.
+  // This node is not listening yet, so anything that answers with its key at its last address is another process.
   const known = await loadIdentity(store);
   const twin = await mesh.findTwin(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
   if (twin !== null) throw runsTwice(twin);
@@ -112,7 +112,7 @@ export async function startMesh(
     onDigest: (digest) => digests.hear(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),
-    // A member that is connected again needs no word: the next heartbeat finds out what it lacks.
+    // A reconnection needs no action, because the next heartbeat finds the entries that the member lacks.
     onPeerChange: (id, connected) => {
       if (!connected) consensus.peerLost(id);
     },

@@ -1,4 +1,4 @@
-/** What is refused at the door, with a sentence that says what to do. */
+/** Startup checks. Each error tells the operator what to do. */
 import { mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { tokenFault } from '../../protocols/schema/token.ts';
@@ -20,7 +20,7 @@ export class StartError extends Error {
   }
 }
 
-/** @param address of the process that keeps the identity */
+/** @param address the address of the other process that has this node's identity */
 export const runsTwice = (address: string): StartError =>
   new StartError(
     'TWIN',
@@ -28,8 +28,8 @@ export const runsTwice = (address: string): StartError =>
   );
 
 /**
- * The node's own API token: whoever may read it may do what the node may.
- * @param isOwn whether the file is the node's own, which it makes at its first start
+ * Loads the node's own API token, which grants the same permissions as the node has.
+ * @param isOwn whether this is the default file, which is created if it is missing
  */
 export async function loadApiToken(file: string, isOwn: boolean, random: Random): Promise<string> {
   let token: string;
@@ -55,7 +55,7 @@ export async function loadApiToken(file: string, isOwn: boolean, random: Random)
   );
 }
 
-/** Whoever reads a token file may do what its owner may. No file is no matter here. */
+/** Warns if other users can access a token file. A missing file is ignored. */
 export async function warnIfOpen(file: string, what: string, logger: Logger): Promise<void> {
   const mode = await stat(file).then(
     (found) => found.mode & 0o777,
@@ -66,8 +66,8 @@ export async function warnIfOpen(file: string, what: string, logger: Logger): Pr
 }
 
 /**
- * Makes a directory and those above it, mode 0700. Not `mkdir` with `recursive`: that loops for ever where the
- * filesystem says "no such directory" of a directory to be made in one that exists, as /proc does.
+ * Creates a directory and its parents with mode 0700. Node's recursive `mkdir` loops forever on file systems such as
+ * /proc, which return ENOENT although the parent exists.
  * @throws the error of mkdir(2)
  */
 export async function makeDirectory(path: string): Promise<void> {
@@ -83,7 +83,7 @@ async function isMissing(path: string): Promise<boolean> {
   );
 }
 
-/** Somebody else made it meanwhile. */
+/** Ignores a directory that another process created concurrently. */
 function unlessExists(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EEXIST') throw error;
 }

@@ -1,6 +1,4 @@
-/**
- * Calls between members, both ways: who on this node answers one, and how the worker's news reach whoever is master.
- */
+/** Routes incoming RPCs to this node's components, and sends the worker's reports to the current master. */
 
 import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
@@ -28,12 +26,12 @@ export interface RpcRouterDependencies {
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
   readonly keys: Pick<KeySync, 'keep' | 'give'>;
   readonly log: Pick<DaemonLog, 'level'>;
-  /** Finds out whether this node runs twice. */
+  /** Checks whether another process with this node's identity runs at these addresses. */
   readonly meetTwin: (addresses: readonly string[]) => void;
   readonly clock: Clock;
 }
 
-/** A new master's order may come before consensus has told this node of it: so long it is waited for. */
+/** A new master's request can arrive before its first heartbeat. Wait this long for consensus to confirm it. */
 const UNHEARD_MS = 2_000;
 
 const OK: ControlResponse = { type: 'ok' };
@@ -55,7 +53,7 @@ export class RpcRouter {
   async answer(from: NodeId, request: ControlRequest): Promise<ControlResponse> {
     switch (request.type) {
       case 'dispatch': {
-        // A master of the version before brings only what it has assigned itself.
+        // Older masters omit `masterTerm`, and dispatch only attempts that they assigned in their own term.
         const { dispatch, masterTerm = dispatch.term } = request;
         const refusal = await this.#refusal(from, masterTerm);
         return refusal ?? answerTo(await this.#deps.worker.dispatch(dispatch));
@@ -112,7 +110,7 @@ export class RpcRouter {
         const master = this.#deps.master();
         if (master) return master.control(from, request);
         const { leader, id } = this.#deps.consensus.status();
-        // Leading but not ready yet is no master either.
+        // A leader that is not ready yet does not count as the master.
         return { type: 'not-master', master: leader === id ? null : leader };
       }
     }
@@ -127,10 +125,10 @@ export class RpcRouter {
   }
 
   /**
-   * Null for an order of the master of this term. An order of an earlier one is refused for good: the term of consensus
-   * is the highest from which this worker has taken any, it never falls, and it lies on the disk. (Should a crash take
-   * the last step of it back, that takes the runs, too.) A term kept here beside it would outlive a change of cluster,
-   * and refuse the master of the next one.
+   * Returns null if the request is from the master of the current term, and otherwise a refusal. The Raft term serves
+   * as the fencing token: it is persisted, never decreases, and is at least the term of any accepted request. (A crash
+   * may lose its last increment, but also kills the runs.) A separate copy of the term would survive a move to another
+   * cluster and reject that cluster's master.
    */
   async #refusal(from: NodeId, term: number | null = null): Promise<ControlResponse | null> {
     if (await this.isMaster(from, term)) return null;
@@ -140,7 +138,7 @@ export class RpcRouter {
     return { ...NOT_MASTER, message };
   }
 
-  /** @param term of the order; null: whatever the term is now */
+  /** @param term the term of the request, or null to accept the current term */
   async isMaster(from: NodeId, term: number | null = null): Promise<boolean> {
     const { consensus, clock } = this.#deps;
     const verdict = (): boolean | null => {
@@ -183,7 +181,7 @@ export interface DeliveryDependencies {
   readonly mesh: Pick<Mesh, 'call'>;
 }
 
-/** The answer comes only once the result is on disk at a majority. */
+/** The master responds only once the result is on disk at a quorum. */
 export async function deliverReport(
   report: AttemptReport,
   dependencies: DeliveryDependencies,
@@ -196,13 +194,13 @@ export async function deliverReport(
   return answer.value.type === 'refused' && answer.value.code === 'STALE' ? 'stale' : 'retry';
 }
 
-/** Told once: the report that follows says all that this says. */
+/** Not retried, because the final report contains the same information. */
 export function deliverStarted(notice: StartedNotice, dependencies: DeliveryDependencies): void {
   const { leader } = dependencies.consensus.status();
   if (leader !== null) void dependencies.mesh.call(leader, { type: 'started', ...notice });
 }
 
-/** Told once, too: who isn't told finds out. */
+/** Not retried, because a master that misses it detects the lost attempt by itself. */
 export async function deliverGivenBack(attempt: Fence, dependencies: DeliveryDependencies): Promise<void> {
   const { leader } = dependencies.consensus.status();
   if (leader !== null) await dependencies.mesh.call(leader, { type: 'given-back', ...attempt });

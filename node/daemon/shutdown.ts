@@ -1,6 +1,6 @@
 /**
- * How a node stops politely: it says that it takes no more runs, hands leadership over, waits for its runs, and gives back
- * those that last too long. Where there is nothing to wait for it takes some milliseconds.
+ * Graceful shutdown: the node announces that it takes no more runs, transfers the leadership, waits for its runs, and
+ * returns those that take too long to the queue. An idle node needs only milliseconds.
  */
 import type { Fence } from '../../protocols/schema/attempt.ts';
 import { chooseSuccessor } from '../consensus/transfer.ts';
@@ -9,19 +9,19 @@ import type { Clock } from '../lib/ports.ts';
 import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
 import type { Worker } from '../worker/worker.ts';
 
-/** For telling the master what is given back; else it finds out by itself. */
+/** The time limit for notifying the master of returned runs. If it expires, the master detects them by itself. */
 const TELL_MS = 2_000;
 
 export interface GracefulShutdownOptions {
-  /** How long runs are waited for. */
+  /** How long to wait for runs, in milliseconds. */
   readonly drainTimeout: number;
 }
 
 export interface GracefulShutdownDependencies extends LeaderTransferDependencies {
   readonly worker: Pick<Worker, 'held' | 'leave' | 'idle' | 'giveBack'>;
-  /** Tells the others at once how this node stands. */
+  /** Gossips this node's status immediately. */
   readonly announce: () => void;
-  /** Tells the master that nothing is left of an attempt. */
+  /** Notifies the master that an attempt was stopped and cleaned up. */
   readonly deliverGivenBack: (attempt: Fence) => Promise<void>;
 }
 
@@ -36,17 +36,17 @@ export class GracefulShutdown {
     this.#deps = dependencies;
   }
 
-  /** Null as long as the node stays. */
+  /** The health warning during a shutdown, otherwise null. */
   get trouble(): string | null {
     return this.#isSaid ? 'it is being stopped and takes no runs' : null;
   }
 
-  /** Adds work that a shutdown waits for beside the runs. The signal aborts when it waits no longer. */
+  /** Registers work that a shutdown waits for in addition to the runs. The signal aborts when the wait ends. */
   onDrain(drain: (signal: AbortSignal) => Promise<void>): void {
     this.#drains.push(drain);
   }
 
-  /** Once it resolves the node can be stopped, and nobody misses it. `hurry`: runs are waited for no longer. */
+  /** Resolves when the node can stop without disruption. When `hurry` aborts, it stops waiting for runs. */
   async say(hurry: AbortSignal): Promise<void> {
     const { worker, announce } = this.#deps;
     this.#isSaid = true;
@@ -56,7 +56,7 @@ export class GracefulShutdown {
     const hasRuns = worker.held().length > 0;
     await Promise.all([hasRuns && this.#awaitRuns(hurry), this.#awaitDrains(hurry)]);
     if (!hasRuns) return;
-    // It may have been elected meanwhile.
+    // This node may have been elected while it was waiting.
     await this.#handOver();
   }
 
@@ -91,7 +91,7 @@ export class GracefulShutdown {
   }
 }
 
-/** Waits for `work`, but no longer than so long, nor than until `hurry` aborts. */
+/** Waits for `work` until `limitMs` has passed or `hurry` aborts. */
 async function atMost(
   clock: Clock,
   limitMs: number,

@@ -88,7 +88,7 @@ function launcherOptions(
       sandbox,
       sandboxNetwork,
       allowNetwork,
-      // Read for each program that is started: they may have changed since the last.
+      // These are getters because a configuration reload can change the limits between two programs.
       limits: {
         get memoryBytes() {
           return config.memoryLimit;

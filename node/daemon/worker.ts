@@ -95,7 +95,7 @@ export async function startWorker(context: Context, parts: StorageParts & Worker
 
   await worker.start();
   await stack.use(functions).start(launcher.openRoot, launcher.root ?? undefined);
-  // Where programs work may be another disk than the node's own.
+  // The work directory may be on a different file system than the data directory.
   if (launcher.root !== null) reserve.include(launcher.root);
   await reserve.start();
   stack.defer(() => reserve.stop());
@@ -104,7 +104,7 @@ export async function startWorker(context: Context, parts: StorageParts & Worker
       "programs run as the daemon's user and can reach its API, so that user also needs a token on loopback";
     log('rest').warn({ tokenFile: apiTokenFile(config) }, message);
   }
-  // After the partitions: whether they hold decides what can be measured by them.
+  // Start after the partitions, because the resctrl profiler works only if they are enforced.
   await profilers.start();
   await interpreters.start();
   stack.defer(() => interpreters.stop());

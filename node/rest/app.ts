@@ -1,4 +1,4 @@
-/** The fastify application: hooks in their order, routes, and what is answered when something is wrong. */
+/** Builds the Fastify application: its hooks, in order, its routes and its error responses. */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -59,12 +59,12 @@ import { beginWait } from './wait-limit.ts';
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
   readonly forwarder: Forwarder;
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
   readonly newKey: () => string;
-  /** Makes the server that the public connects to. */
+  /** Creates the public HTTP server. */
   readonly serverFactory: (handler: (request: IncomingMessage, response: ServerResponse) => void) => Server;
-  /** Whether the connection must be closed after the answer. */
+  /** Whether the connection must be closed after the response. */
   readonly mustClose: (request: IncomingMessage) => boolean;
 }
 
@@ -76,11 +76,11 @@ export function buildApp(context: AppContext): App {
     bodyLimit: options.maxBodyBytes,
     exposeHeadRoutes: true,
     rewriteUrl: routeSts,
-    // `/runs/` is `/runs`, and not the run without an id.
+    // `/runs/` means `/runs`, not a run with an empty id.
     routerOptions: { maxParamLength: 512, ignoreTrailingSlash: true },
     schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
-    // Of a path that no route is looked up for, so that no hook runs: whoever sends one is known and counted as well.
+    // No hook runs for a path that the router rejects, so authenticate and rate-limit such requests here.
     frameworkErrors: async (error, request, reply) =>
       refuse(
         context,
@@ -111,7 +111,7 @@ export function buildApp(context: AppContext): App {
   registerOpenApi(app, VERSION);
   app.addHook('onRoute', checkConfig);
   const methods = collectMethods(app);
-  // Registered after the document's plugin, which learns of routes as they are added.
+  // Routes are added after the OpenAPI plugin has loaded, because it only sees routes that are added later.
   app.after(() => {
     for (const add of [
       serviceRoutes,
@@ -160,7 +160,7 @@ const path = (request: FastifyRequest): string => request.url.split('?', 1)[0] a
 
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
-/** Makes known who asks, and refuses who may not, or asks too often. */
+/** Returns the hook that authenticates a request, checks its scope and applies the rate limits. */
 function admission(app: App, context: AppContext, lambda: LambdaApi): Admission {
   const { options } = context;
   const rates = new RateLimits(options, { app, senderOf: context.senderOf });
@@ -183,7 +183,7 @@ function admission(app: App, context: AppContext, lambda: LambdaApi): Admission 
     const exceeded = exceededLimit(request.raw, options);
     if (exceeded !== null) throw tooLarge(exceeded);
     const { scope = 'read' } = request.routeOptions.config;
-    // The brief answer costs less than to find out who asks.
+    // Answering a probe is cheaper than authenticating it.
     if (scope === 'probe') return;
     if (request.routeOptions.config.isPublic) return rates.countStranger(request);
     let counted: Promise<void> | null = null;
@@ -206,7 +206,11 @@ function admission(app: App, context: AppContext, lambda: LambdaApi): Admission 
   };
 }
 
-/** A forwarded request holds a connection of the node that it entered, and is counted there. @throws ApiError */
+/**
+ * Counts a waiting request against its tenant's share of the connections. A forwarded request is skipped, because the
+ * node where it entered has counted it.
+ * @throws ApiError
+ */
 function holdConnection(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -224,7 +228,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
   app.decorateRequest('bodyText', null);
   app.addHook('onRequest', admit);
 
-  // Before the body is parsed: it may be on its way to another machine. A returned stream takes the body's place.
+  // Forward before the body is parsed, so that it can be streamed. A returned stream replaces the body.
   app.addHook('preParsing', async (request, reply, payload) => {
     beginWait(request, options.proxyTimeout, context.senderOf(request) !== null, context.clock);
     if (!request.is404) checkEncoding(request.raw);
@@ -232,15 +236,15 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     if (request.is404 || local === true || isDirect?.(request)) return payload;
     if (mayBeOld(request, reply, backend)) return payload;
     let authority = await nextMaster.known(reply);
-    // What is changed goes through the log anyway.
+    // Only reads must confirm the leadership. A write confirms it by committing to the log.
     if (authority.kind === 'self' && isRead(request.method) && !(await backend.leads()))
       authority = await nextMaster.known(reply);
     if (authority.kind === 'self') {
-      // So that the next master can be asked, should this node stop being it in the middle.
+      // With a key, the request can be resent to the next master if this node loses the leadership meanwhile.
       if (request.routeOptions.config.repeatable) request.headers['idempotency-key'] ??= context.newKey();
       return payload;
     }
-    // Never twice: two nodes that each believe in the other would send it in circles.
+    // Never forward twice: two nodes that each consider the other the master would pass the request back and forth.
     if (context.senderOf(request) !== null)
       throw noMaster('this node is no longer the master; retry the request');
     if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
@@ -254,7 +258,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     if (context.mustClose(request.raw)) {
       reply.header('connection', 'close');
     } else if (!request.raw.complete) {
-      // fastify would close at once after a bad body.
+      // Fastify would close the connection immediately after an invalid body, and the response could be lost.
       reply.removeHeader('connection');
       drainRest(request.raw, context.clock, options.lingerMs);
     }
@@ -290,7 +294,7 @@ function refuse(
     .send(shown.toJSON());
 }
 
-/** `curl -d` without a header says application/x-www-form-urlencoded, and some clients say nothing at all. */
+/** Also parses form-encoded and untyped bodies as JSON: `curl -d` sends the former, and some clients send no type. */
 function addJsonParsers(app: App): void {
   const parse = (
     request: FastifyRequest,
@@ -327,7 +331,7 @@ function addJsonParsers(app: App): void {
   });
 }
 
-/** A body that was compressed would else be found to be no JSON, or no form. @throws ApiError */
+/** Rejects a compressed body, which would otherwise fail with a misleading parse error. @throws ApiError */
 function checkEncoding(message: IncomingMessage): void {
   const encoding = message.headers['content-encoding'] ?? 'identity';
   if (encoding.toLowerCase() === 'identity' || !hasBody(message)) return;
@@ -367,7 +371,7 @@ function refuseOtherMethods(app: App, methods: ReadonlyMap<string, ReadonlySet<s
   }
 }
 
-/** What isn't HTTP, or too slow, or too long, before there is a request to answer. */
+/** Responds to errors that occur before a request is parsed: invalid HTTP, a timeout or oversized headers. */
 export function answerBrokenRequest(error: Error & { code?: string }, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();

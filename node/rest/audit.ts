@@ -1,4 +1,4 @@
-/** What is done by `operate` and `admin` is told to the audit trail, before it is done. */
+/** Records changes that need the `operate` or `admin` scope in the audit trail, before they are executed. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { printable } from '../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../protocols/schema/token.ts';
@@ -7,7 +7,7 @@ import { isRead } from './http-headers.ts';
 import type { Principal } from './principal.ts';
 import type { App, RouteContext } from './routes/context.ts';
 
-/** What a route forgets to ask for, everybody may; and what it forgets to tell, nobody learns. */
+/** Throws if a route omits its scope or audit subject, which would leave it unprotected or unaudited. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
   if (scope === undefined) throw new Error(`${method} ${url} does not declare a scope`);
   const isTold = (scope === 'operate' || scope === 'admin') && !isRead(String(method));
@@ -15,7 +15,7 @@ export function checkConfig({ method, url, config: { scope, subject } = {} }: Ro
     throw new Error(`${method} ${url} ${isTold ? 'must' : 'must not'} declare an audit subject`);
 }
 
-/** At the master, when all that was asked for is checked: what can't be recorded is refused. */
+/** Adds the audit hook. It runs on the master after validation, and refuses a request that cannot be recorded. */
 export function recordDeeds(
   app: App,
   { backend, senderOf }: Pick<RouteContext, 'backend' | 'senderOf'>,

@@ -1,6 +1,6 @@
 /**
- * Who is at the door of the REST server: bearers of tokens, members that pass on requests over the mesh, and trusted
- * users of this machine, unless a web page or a proxy speaks through them.
+ * Authenticates REST requests. A caller is identified by a token, as a member that forwards a request over the mesh,
+ * or as a trusted local user. Requests from a proxy or a foreign web page never count as a local user's.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
@@ -15,7 +15,7 @@ import { type BearerFault, includes, type Principal } from './principal.ts';
 
 export interface DoorDependencies {
   readonly backend: Pick<RestBackend, 'bearer' | 'nodePrincipal'>;
-  /** The member that sent a request over the mesh; null: it came in by this node's own door. */
+  /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
   readonly senderOf: (request: FastifyRequest) => NodeId | null;
   /** See `LocalCallers`. */
   readonly localUser: (socket: Socket) => Promise<string | null>;
@@ -30,9 +30,9 @@ const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, string>> = {
 };
 
 /**
- * Null: nobody whom this node knows.
- * @param mayWait throws where the caller has asked too often to be waited for
- * @throws ApiError of a token that doesn't hold, or of what a web page sends
+ * Returns the caller's principal, or null if the caller is anonymous.
+ * @param mayWait called before waiting for an unknown token to replicate; throws if the caller is rate-limited
+ * @throws ApiError for an invalid token or a request from a foreign web page
  */
 export async function identify(
   request: FastifyRequest,
@@ -43,7 +43,7 @@ export async function identify(
   const { headers, raw } = request;
   if (headers.authorization !== undefined) return bearerOf(headers.authorization, backend, mayWait);
   const sender = senderOf(request);
-  // Known by its key: what it lets in without a token it answers for.
+  // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
   if (sender !== null) return backend.nodePrincipal(sender);
   checkNotBrowserAttack(headers, options);
   if (isCarried(headers, options)) return null;
@@ -52,7 +52,7 @@ export async function identify(
   return user === null || node === null ? null : { ...node, who: user };
 }
 
-/** Whether who was let in still would be: a token may be revoked, or a member removed, while its bearer is answered. */
+/** Authenticates again, because a token may be revoked or a member removed during a long response. */
 export async function isStillKnown(
   request: FastifyRequest,
   options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
@@ -87,7 +87,7 @@ export const needsToken = (): ApiError =>
     `authentication required: ${TRY}; only local requests from root, or from the node's user if runs are isolated from it, need no token`,
   );
 
-/** `error` by RFC 6750, section 3.1. */
+/** `error` is an error code from RFC 6750, section 3.1. */
 const unauthorized = (message: string, error?: string): ApiError =>
   new ApiError('UNAUTHORIZED', message, challenge(error));
 const challenge = (error?: string, scope?: Scope) => ({
@@ -96,7 +96,7 @@ const challenge = (error?: string, scope?: Scope) => ({
     .join(', '),
 });
 
-/** @throws ApiError FORBIDDEN that names the scope that is missing */
+/** @throws ApiError FORBIDDEN, naming the missing scope */
 export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): void {
   if (includes(scope, needed)) return;
   const what = tokenId === null ? who : `the token "${who}" (${tokenId})`;
@@ -107,7 +107,10 @@ export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): v
   );
 }
 
-/** A proxy on this machine speaks for others, whoever its own user is; the names that the operator allowed are its. */
+/**
+ * Whether the request came through a reverse proxy: it has a proxy header or uses one of the allowed host names. A
+ * local proxy acts for remote clients, so the user that runs it must not be trusted.
+ */
 function isCarried(
   headers: IncomingHttpHeaders,
   { allowedHosts }: Pick<RestOptions, 'allowedHosts'>,
@@ -122,8 +125,8 @@ function isCarried(
 }
 
 /**
- * A browser of a trusted user is trusted, too, and what it shows may not be. A page of another site reaches us under
- * its own name (DNS rebinding: the Host header shows it) or across origins (Origin shows it).
+ * Rejects requests from foreign web pages, which would otherwise inherit the trust of the local user who runs the
+ * browser. The Host header reveals DNS rebinding, and the Origin header reveals cross-origin requests.
  */
 function checkNotBrowserAttack(
   headers: IncomingHttpHeaders,
@@ -146,16 +149,13 @@ function isTrustedHost(header: string, allowedHosts: readonly string[]): boolean
   return isIP(name) !== 0 || name === 'localhost' || isOneOf(name, allowedHosts);
 }
 
-/** Without the port. */
+/** The host name in a Host header, without the port. */
 const nameIn = (header: string): string => unbracket(header.replace(/:\d+$/, '')).toLowerCase();
 
 const isOneOf = (name: string, hosts: readonly string[]): boolean =>
   hosts.some((host) => host.toLowerCase() === name.toLowerCase());
 
-/**
- * A page that this node itself serves, or one that a reverse proxy serves of it: such a proxy speaks for the names that
- * the operator said, by TLS or not.
- */
+/** Whether the page was served by this node, or by a reverse proxy under an allowed host name (HTTP or HTTPS). */
 function isSameOrigin(
   origin: string,
   host: string | undefined,

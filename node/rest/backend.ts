@@ -1,6 +1,6 @@
 /**
- * What the REST room needs of the daemon. `node/service/backend.ts` implements it, and a fake in tests.
- * The methods up to `nodePrincipal` are called on any node, the others only on the one that is master.
+ * The interface between the REST server and the daemon. It is implemented in node/service/, and by a fake in tests.
+ * The methods up to `nodePrincipal` are called on any node; the others normally run on the master.
  */
 
 import type { Duplex, Readable } from 'node:stream';
@@ -57,36 +57,36 @@ import type { WebhookView } from '../master/triggers/webhook-service.ts';
 import type { BearerFault, Principal } from './principal.ts';
 import type { Cursor } from './schemas/pages.ts';
 
-/** Who answers a request that only the master can answer. */
+/** The node that serves requests which need the master. */
 export type Authority =
   | { readonly kind: 'self' }
-  /** `open` gives a byte stream to the master's own HTTP server. */
+  /** `open` returns a byte stream to the master's internal HTTP server. */
   | { readonly kind: 'other'; readonly master: NodeId; readonly open: () => Promise<Duplex> }
   | { readonly kind: 'none'; readonly reason: string; readonly retryAfterSeconds: number };
 
 export interface TaskView {
   readonly task: Task;
   readonly profiles: readonly Profile[];
-  /** Null while it behaves as it was measured. */
+  /** Null while the task's runs match its profiles. */
   readonly drift: DriftView | null;
-  /** What Lambda's API has configured for its function. */
+  /** The function's configuration from the Lambda API. */
   readonly lambdaResource?: LambdaResource;
 }
 
-/** A run with its outputs at hand, for a finished run. */
+/** A run and, if it has finished, its output. */
 export interface RunView {
   readonly run: Run;
   readonly stdout: Uint8Array | null;
   readonly stderr: Uint8Array | null;
-  /** What it waits for; null: it doesn't, or this node can't tell. @default null */
+  /** Why the run is waiting. Null if it is not, or if this node does not know. @default null */
   readonly waits?: Wait | null;
-  /** Null: there is none, or this node can't tell. @default null */
+  /** The slowdown estimate. Null if there is none, or if this node does not know. @default null */
   readonly receipt?: Receipt | null;
-  /** Name of its function; null: that is deleted. @default null */
+  /** The name of the run's function, or null if that was deleted. @default null */
   readonly functionName?: string | null;
-  /** The handler's return value as JSON text. Null: there is one, but no reachable node has it. */
+  /** The handler's return value as JSON text. Null if a value exists but no reachable node has it. */
   readonly value?: string | null | undefined;
-  /** The setting of its function. */
+  /** The function's `sizeFrom` setting. */
   readonly sizeFrom?: string | undefined;
 }
 
@@ -95,9 +95,9 @@ export interface RunPage {
   readonly unsearched?: number;
   /** Newest first. */
   readonly runs: readonly Pick<RunView, 'run' | 'functionName'>[];
-  /** How many there are on all pages. */
+  /** The number of matching runs on all pages. */
   readonly total: number;
-  /** For `after` of the next page; null: this was the last. */
+  /** The `after` cursor for the next page, or null on the last page. */
   readonly next: Cursor | null;
 }
 
@@ -108,19 +108,19 @@ export interface RunFilter {
   readonly search?: string;
   readonly state: RunState | null;
   readonly taskId: string | null;
-  /** Of this tenant and its parts; null: of all. */
+  /** Only runs of this tenant and its sub-tenants. Null means all tenants. */
   readonly within: string | null;
   /** At most this many, newest first. */
   readonly limit: number;
-  /** Only those that come after this one; null: from the newest on. */
+  /** Only runs after this cursor. Null starts at the newest run. */
   readonly after: Cursor | null;
 }
 
 export interface PredictorView {
-  /** What answers on the master. */
+  /** The model that the master uses. */
   readonly info: PredictorInfo;
   readonly generosity: number;
-  /** The version that every node should use; 0: what the program ships with. */
+  /** The version that every node should use. 0 is the bundled model. */
   readonly current: number;
   /** Oldest first. */
   readonly versions: readonly ModelVersion[];
@@ -128,7 +128,7 @@ export interface PredictorView {
   readonly nodes: readonly {
     readonly member: Member;
     readonly alive: boolean;
-    /** Null: it uses no weights, or was not heard yet. */
+    /** Null if the node uses no model weights or has not reported its status yet. */
     readonly version: number | null;
   }[];
   readonly training: TrainingView;
@@ -145,7 +145,7 @@ export interface Explanation {
   readonly maxSlowdown: number;
   readonly generosity: number;
   readonly geometry: CacheGeometry;
-  /** Whether partitions of that cache are enforced. */
+  /** Whether partitions are enforced on that cache. */
   readonly isEnforced: boolean;
   readonly curves: readonly MeasuredCurve[];
   readonly prediction: Prediction;
@@ -154,12 +154,13 @@ export interface Explanation {
   readonly recommendation: Recommendation;
 }
 
-/** What happened in the cluster, as far as this node has applied the log. */
+/** Cluster events, as far as this node has applied the log. */
 export interface EventFeed {
-  /** No event up to this id is still to come here. */
+  /** This node has produced all events up to this id. */
   readonly last: EventId;
   /**
-   * The next events after an id, oldest first, and up to where they reach; `events-missed` first where some are gone.
+   * Returns the next events after an id, oldest first, and the id up to which it has read. If some have been
+   * discarded, the first event is `events-missed`.
    */
   read(
     after: EventId,
@@ -169,21 +170,21 @@ export interface EventFeed {
   onNews(listener: () => void): Cancel;
 }
 
-/** That a run got a place, or that it is over. */
+/** A run was placed on a node or has finished. */
 export type RunProgress =
   | {
       readonly type: 'placed';
       readonly purpose: Run['spec']['purpose'];
-      /** Since it was accepted; null: this isn't its first place, or it waited for another run. */
+      /** Time since the run was accepted. Null if it was placed before or waited for another run. */
       readonly waitSeconds: number | null;
     }
   | {
       readonly type: 'ended';
       readonly purpose: Run['spec']['purpose'];
       readonly state: RunState;
-      /** Of its program alone; null: it has no result. */
+      /** Wall time of the program alone. Null if the run has no result. */
       readonly seconds: number | null;
-      /** Which attempt ended it, where two raced; null: none did. */
+      /** The attempt that finished the run. Null if there was no speculative attempt. */
       readonly wonBy: 'first' | 'second' | null;
     };
 
@@ -192,17 +193,17 @@ export interface RestBackend {
   /** Calls `listener` whenever `authority()` may have changed. */
   onAuthority(listener: () => void): Cancel;
   /**
-   * Whether this node, which answers as master, surely still is it: another may have been elected of which it hasn't heard.
-   * Then what it answers from its tables is the latest.
+   * Confirms that this node is still the master, since another may have been elected without its knowledge. If it is,
+   * reads from the local state are up to date.
    */
   leads(): Promise<boolean>;
-  /** For how long at most this node's tables have missed what was committed, ms; null: that isn't known. */
+  /** An upper bound on how far the local state lags behind the committed log. Null if unknown. */
   staleMs(): number | null;
   readonly events: EventFeed;
   readonly invoker: DirectInvocations;
-  /** Calls `listener` for each step of a run that is taken while this node is master. */
+  /** Calls `listener` whenever a run is placed or finishes while this node is the master. */
   onRunProgress(listener: (progress: RunProgress) => void): Cancel;
-  /** Since when the oldest run waits that could start now, seconds; 0: none does. */
+  /** The queue time of the oldest run that is eligible to start, or 0 if there is none. */
   longestWaitSeconds(): number;
   /** This node's own state for /healthz; needs no master. */
   localHealth(): {
@@ -210,7 +211,7 @@ export interface RestBackend {
     readonly name: string;
     readonly version: string;
     readonly consensus: ConsensusView;
-    /** Frames of other members that counted for nothing. */
+    /** Counts of Raft frames that this node dropped, by sender and reason. */
     readonly objections: readonly {
       readonly peer: NodeId;
       readonly objection: string;
@@ -218,23 +219,23 @@ export interface RestBackend {
     }[];
     readonly enforcement: string;
     readonly uptimeSeconds: number;
-    /** Of the predictor's weights that it uses; null: none. */
+    /** The version of the model weights in use, or null if there are none. */
     readonly modelVersion: number | null;
-    /** Set when it was removed from its cluster: what to do. */
+    /** Instructions for the operator if this node was removed from its cluster, otherwise null. */
     readonly removed: string | null;
-    /** Why it should be sent nothing more: it is drained or being stopped. Null: it stays. */
+    /** Why the node should get no more traffic: it is draining or stopping. Null in normal operation. */
     readonly leaving: string | null;
-    /** What its operator must mend, a clause each. */
+    /** Health warnings for the operator, one clause each. */
     readonly troubles: readonly string[];
     readonly limits?: LimitStatus | null;
-    /** How its disk stands; null while that isn't known. */
+    /** Disk space status. Null until it has been measured. */
     readonly room: Room | null;
-    /** Programs that it started, by whether they stood ready. */
+    /** The number of programs that this node has started cold and warm. */
     readonly starts: Readonly<Record<'cold' | 'warm', number>>;
   };
   /**
-   * Whom a token makes known.
-   * @param mayWait asked before a token that isn't known is waited for; what it throws is thrown
+   * Authenticates a bearer token.
+   * @param mayWait called before waiting for an unknown token to replicate; its exceptions propagate
    */
   bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, BearerFault>>;
   /** Like `bearer`, for an AWS access key id. The caller must still verify the request's signature with `secret`. */
@@ -242,7 +243,7 @@ export interface RestBackend {
     id: string,
     mayWait: () => Promise<void>,
   ): Promise<Outcome<{ principal: Principal; secret: string }, BearerFault>>;
-  /** A member, for whom it lets in without a token; `null`: this node. Null: it is no member. */
+  /** The principal for tokenless requests that a member (null: this node) vouches for. Null for a non-member. */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
   deploy: Functions['deploy'];
@@ -266,31 +267,31 @@ export interface RestBackend {
   aliases(of?: QualifiedName): readonly AliasView[];
   /** Resolves once all reachable nodes route by the change. */
   changeAliases<T>(change: (service: AliasService) => Promise<Answer<T>>): Promise<Answer<T>>;
-  /** How many runs of its function there may be at a time; null: as many as there is room for. */
+  /** Sets the concurrency limit of the task's function. Null removes the limit. */
   limitTask(id: string, maxRunning: number | null): Promise<Answer<void>>;
-  /** `force`: its runs that aren't over are cancelled first; else it is refused while there are any. */
+  /** Refused while the task has unfinished runs, unless `force` is set, which cancels them first. */
   deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>>;
   /**
-   * Waits for the end of the run, at most `waitMs`. Without a `view` nothing was run. `signal` aborts when the client
-   * hangs up; the run goes on.
+   * Waits at most `waitMs` for the run to finish. A result without a `view` means that nothing was run. `signal`
+   * aborts when the client disconnects; the run continues.
    */
   run(
     request: RunRequest,
     signal: AbortSignal,
     waitMs: number | null,
   ): Promise<Answer<{ readonly mode: 'INOP' } | { readonly mode: Mode; readonly view: RunView }>>;
-  /** `signal` aborts when the client hangs up; the benchmark is then cancelled. */
+  /** `signal` aborts when the client disconnects, which cancels the benchmark. */
   benchmark(request: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>>;
-  /** Accepts and returns at once. */
+  /** Returns as soon as the run is accepted. */
   submit(request: SubmitRequest): Promise<Answer<Run>>;
-  /** Waits at most `waitMs` for the end of a run and returns it as it then is. */
+  /** Waits at most `waitMs` for a run to finish and returns its state at that time. */
   awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>>;
   runs(filter: RunFilter): Promise<RunPage>;
   knownRun(id: string): Promise<Run | null>;
   /** For a run that is not known: its tenant if it has expired, otherwise null. */
   expiredIn(id: string): string | null;
   runView(id: string): Promise<RunView | null>;
-  /** The bytes of one stream so far; with `follow` also those to come, until the run is over. */
+  /** The output of one stream so far. With `follow`, it continues until the run has finished. */
   output(
     id: string,
     stream: 'stdout' | 'stderr',
@@ -303,13 +304,13 @@ export interface RestBackend {
   /** Oldest first. */
   schedules(): readonly ScheduleView[];
   scheduleNamed(name: QualifiedName): Answer<ScheduleView>;
-  /** `by`: who asks. The same again is answered with the one that there is. */
+  /** Idempotent: a repeated request returns the existing schedule. `by` names the caller. */
   createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>>;
   pauseSchedule(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>>;
   deleteSchedule(name: QualifiedName): Promise<Answer<ScheduleView>>;
   /** Oldest first. */
   webhooks(): readonly WebhookView[];
-  /** `by`: who asks. */
+  /** `by` names the caller. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
   deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
 
@@ -332,25 +333,25 @@ export interface RestBackend {
   addWorker(host: string): Promise<Answer<Member>>;
   removeWorker(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>>;
   drainWorker(id: string, drained: boolean): Promise<Answer<void>>;
-  /** How much it writes into its log, until it is started again. */
+  /** Sets a node's log level until its next restart. */
   setLogLevel(id: string, level: LogLevel): Promise<Answer<void>>;
-  /** Begins to hand over to a voter, null: to any; tells to whom. */
+  /** Starts a leadership transfer to a voter, or to any voter if `to` is null. Returns the chosen member. */
   transferMaster(to: NodeId | null): Promise<Answer<Member>>;
   /** Newest first. */
   tokens(): readonly KnownToken[];
-  /** `by`: who asks. */
+  /** `by` names the caller. */
   createToken(request: TokenRequest, by: string): Promise<Answer<MadeToken>>;
   rotateToken(id: TokenId, by: string): Promise<Answer<MadeToken>>;
   revokeToken(id: TokenId): Promise<Answer<KnownToken>>;
-  /** Writes into the audit trail what is about to be done. */
+  /** Records an action in the audit trail before it is executed. */
   record(deed: Deed): Promise<Answer<void>>;
-  /** Newest first, and none from before `sinceMs`; null: all. */
+  /** Entries since `sinceMs`, or all entries if it is null. Newest first. */
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
   cluster(): ClusterView;
-  /** All that the cluster knows now, for `fsched restore`; what breaks off is none. */
+  /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
   backUp(): Promise<Answer<Readable>>;
   generosity(): number;
-  /** By name. */
+  /** Sorted by name. */
   tenants(): readonly TenantView[];
   putTenant(
     name: string,
@@ -358,9 +359,9 @@ export interface RestBackend {
   ): Promise<Answer<TenantView>>;
   deleteTenant(name: string): Promise<Answer<void>>;
   predictor(): PredictorView;
-  /** Back or forth to a version that is known. */
+  /** Switches to a known model version, older or newer. */
   selectModel(version: number): Promise<Answer<void>>;
-  /** Begins a training; what it learns from. */
+  /** Starts training and returns a summary of the training data. */
   trainModel(): Promise<Answer<LearnedFrom>>;
   explain(request: ExplainRequest): Promise<Answer<Explanation>>;
 }

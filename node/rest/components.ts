@@ -1,14 +1,16 @@
-/** Schemas that have a name (`title`) stand once in the document, under `components`, and are referred to elsewhere. */
+/**
+ * Moves each schema that has a `title` into the OpenAPI document's `components`, and replaces its uses with `$ref`.
+ */
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 type JsonObject = Extract<Json, { readonly [key: string]: Json }>;
 
 const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** What a place says of the schema that it refers to, rather than the schema of itself. */
+/** Keywords that describe one use of a schema, so they stay beside the `$ref`. */
 const OF_PLACE = ['description', 'examples', 'default'];
 
-/** @throws where two schemas have the same name */
+/** @throws if two different schemas have the same title */
 export function withComponents<T extends object>(document: T): T {
   const schemas: Record<string, Json> = {};
 
@@ -26,12 +28,12 @@ export function withComponents<T extends object>(document: T): T {
     if (!isObject(value)) return value;
     const { title, ...rest } = value;
     const walked = Object.fromEntries(Object.entries(rest).map(([key, part]) => [key, walk(part)]));
-    // Elsewhere it may be the name of a property, or of the whole API.
+    // A `title` that is not a string is the schema of a property named "title".
     if (typeof title !== 'string') return title === undefined ? walked : { title: walk(title), ...walked };
     return refer(title, walked);
   };
 
-  // Answers have headers and examples, which are no schemas, but none of them has a title that is text.
+  // Responses also contain headers and examples. They are not schemas, but none of them has a string `title`.
   const { paths, components, ...rest } = JSON.parse(JSON.stringify(document)) as Record<string, JsonObject>;
   const walked = walk(paths ?? {});
   const sorted = Object.fromEntries(Object.entries(schemas).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -94,7 +94,7 @@ export class ConnectionShares {
   }
 
   /**
-   * Returns the function that gives the connection back, to be called once. Null if the holder has its share.
+   * Returns a function that releases the connection, to be called once. Null if the holder has used up its share.
    * @param network null for loopback
    */
   take(holder: Holder, network: string | null): Cancel | null {
@@ -115,7 +115,7 @@ export class ConnectionShares {
     return () => count(-1);
   }
 
-  /** Counts the request until its response ends. Returns the 429 to send if the holder has its share. Idempotent. */
+  /** Counts the request until its response ends. Returns a 429 error if the holder's share is used up. Idempotent. */
   hold(reply: FastifyReply, holder: Holder): ApiError | null {
     if (reply.raw.destroyed || this.#holding.has(reply)) return null;
     const { socket, complete } = reply.request.raw;

@@ -1,7 +1,7 @@
 /**
- * How many connections there are at a time, altogether and from one network: whoever has more is told so, and the others
- * still get in. One counts from its first packet on, by TLS too, where the handshake alone may be all that ever comes.
- * At a limit, the connection that has been idle longest makes room. See connection-shares.ts for those that are busy.
+ * Limits concurrent connections, in total and per client network. A connection counts from the moment it is accepted,
+ * because a TLS client may never finish its handshake. At a limit, the longest-idle connection is evicted; if there is
+ * none, the new one gets a 503. See connection-shares.ts for busy connections.
  */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -13,16 +13,16 @@ import { ApiError, answerOf } from './errors.ts';
 
 export interface ConnectionLimits {
   readonly maxConnections: number;
-  /** Reverse proxies stand on loopback, which is therefore exempt. */
+  /** Loopback is exempt, because reverse proxies connect from there. */
   readonly maxConnectionsPerAddress: number;
 }
 
-/** Places beyond the limit, for trusted users of this machine only: whoever has taken all others, the operator gets in. */
+/** Extra connections for trusted local users, so that an operator can connect when the limit is reached. */
 const ROOM_FOR_TRUSTED = 64;
-/** So many are told at a time that they were refused; who comes then is closed without a word. */
+/** At most this many refusals are sent at a time. Further connections are closed without a response. */
 const ROOM_TO_REFUSE = 64;
 
-/** How long who was refused may take to read why, by TLS with the handshake. */
+/** How long a refused client has to read the refusal, including the TLS handshake. */
 const LINGER_MS = 1000;
 
 interface Caller {
@@ -32,10 +32,10 @@ interface Caller {
   requests: number;
   /** Stops counting the connection. Idempotent. */
   leave: Cancel;
-  /** What answers are written to; null before the handshake of TLS. */
+  /** The socket that responses are written to. Null until the TLS handshake has finished. */
   speaker: Socket | null;
   refusal: ApiError | null;
-  /** Settles when it is known whether it may stay; null: it is. */
+  /** Resolves when the connection has been admitted or refused. Null if that is already decided. */
   verdict: Promise<void> | null;
 }
 
@@ -43,9 +43,9 @@ export class Connections {
   readonly #limits: ConnectionLimits;
   readonly #deps: { readonly clock: Clock } & Pick<DoorDependencies, 'localUser'>;
   readonly #callers = new WeakMap<Duplex, Caller>();
-  /** Those in or before the handshake of TLS, by their ends: Node doesn't tell which connection a TLS socket is on. */
+  /** Connections with an unfinished TLS handshake, by endpoints. Node does not link a TLS socket to its TCP socket. */
   readonly #shakingHands = new Map<string, Caller>();
-  /** Those that count, by network; who was refused takes nobody's place. */
+  /** The number of admitted connections per network. Refused ones do not count. */
   readonly #counted = new Map<string, number>();
   /** Connections that are kept alive between requests, the longest idle first. */
   readonly #idle = new Set<Caller>();
@@ -62,20 +62,20 @@ export class Connections {
 
   limit(server: Server): void {
     const byTls = 'setSecureContext' in server;
-    // Before the server's own listener, which begins to read requests.
+    // This must run before the server's own listener, which starts reading requests.
     server.prependListener('connection', (raw: Socket) => this.#arrive(raw, byTls));
     if (!byTls) return;
     server.prependListener('secureConnection', (socket: Socket) => this.#shookHands(socket));
-    // An answer would wait for ever for the end of a handshake that failed, and the connection with it.
+    // Otherwise a pending refusal would wait forever for the failed handshake and keep the connection open.
     server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
   }
 
-  /** Settles when it is known whether what comes on a connection is a request; null: it is known. */
+  /** Resolves when the connection has been admitted or refused. Null if that is already decided. */
   verdict(socket: Duplex): Promise<void> | null {
     return this.#callers.get(socket)?.verdict ?? null;
   }
 
-  /** Whether a connection was refused: nothing that comes on it is a request. */
+  /** Whether the connection was refused, in which case its requests must be ignored. */
   isRefused(socket: Duplex): boolean {
     return (this.#callers.get(socket)?.refusal ?? null) !== null;
   }
@@ -94,7 +94,7 @@ export class Connections {
 
   #arrive(raw: Socket, byTls: boolean): void {
     const { remoteAddress: address } = raw;
-    // It has gone again.
+    // The client has already disconnected.
     if (address === undefined) return void destroySoon(raw);
     const network = networkOf(address);
     const speaker = byTls ? null : raw;
@@ -178,7 +178,7 @@ export class Connections {
     caller.refusal = new ApiError('UNAVAILABLE', message, { 'retry-after': '5' });
     if (this.#refusing >= ROOM_TO_REFUSE) return void destroySoon(raw);
     this.#refusing += 1;
-    // Closed at once with bytes unread, the connection would be reset, and the answer perhaps lost.
+    // Closing immediately with unread bytes would reset the connection and could lose the response.
     const cancel = this.#deps.clock.after(LINGER_MS, () => raw.destroy());
     raw.once('close', () => {
       this.#refusing -= 1;
@@ -194,7 +194,7 @@ function tell({ speaker, refusal }: Caller): void {
   speaker.end(answerOf(refusal));
 }
 
-/** The server's own listeners expect a connection that is open. */
+/** Destroys the socket asynchronously, because the server's own listeners expect it to be open. */
 function destroySoon(raw: Socket): void {
   raw.on('error', () => {});
   setImmediate(() => raw.destroy());

@@ -1,4 +1,4 @@
-/** The files of the dashboard, as `cli/bin/build.mjs` made them. They are few and small, so they stay in memory. */
+/** The dashboard's files, as built by `cli/bin/build.mjs`. They are few and small, so they are kept in memory. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
@@ -18,7 +18,7 @@ export interface DashboardFile {
   readonly type: string;
 }
 
-/** By name; empty where none were built. */
+/** Returns the files by name. The map is empty if the dashboard was not built. */
 export function readDashboard(folder = SHIPPED): ReadonlyMap<string, DashboardFile> {
   const files = new Map<string, DashboardFile>();
   let names: readonly string[] = [];
@@ -29,7 +29,7 @@ export function readDashboard(folder = SHIPPED): ReadonlyMap<string, DashboardFi
   }
   for (const name of names) {
     const type = TYPES[name.slice(name.lastIndexOf('.') + 1)];
-    // Drafts of a build that is under way have another ending.
+    // Temporary files of a build in progress have another extension and are skipped.
     if (type !== undefined) files.set(name, { content: readFileSync(folder + name), type });
   }
   return files;

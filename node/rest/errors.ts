@@ -1,10 +1,10 @@
-/** What a client is told when a request comes to nothing: always `{"message", "code"}` with the fitting status. */
+/** Error responses of the API. Each has the body `{"message", "code"}` and the HTTP status of its code. */
 import type { Duplex } from 'node:stream';
 import { type Answer, type ApiFailure, FAILURE_STATUS } from '../../protocols/schema/outcome.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import { ArchiveUnavailableError } from '../history/lookup.ts';
 
-/** Every code that this API answers, with its status. */
+/** The HTTP status of every error code. */
 export const STATUS_OF = {
   ...FAILURE_STATUS,
   UNAUTHORIZED: 401,
@@ -17,10 +17,10 @@ export const STATUS_OF = {
 } as const;
 export type ApiErrorCode = keyof typeof STATUS_OF;
 
-/** Codes after which the same request may well succeed a little later. */
+/** Codes for which a later retry of the same request may succeed. */
 const retryable: ReadonlySet<ApiErrorCode> = new Set(['QUEUE_FULL', 'NO_MASTER', 'UNAVAILABLE', 'DISK_FULL']);
 
-/** A refusal on its way to the client; `headers` are sent with it. */
+/** An error that is sent to the client, with optional response headers. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: ApiErrorCode;
@@ -34,7 +34,7 @@ export class ApiError extends Error {
     this.headers = headers;
   }
 
-  /** The body that the client gets. */
+  /** The response body. */
   toJSON(): { readonly message: string; readonly code: ApiErrorCode } {
     return { message: this.message, code: this.code };
   }
@@ -49,7 +49,7 @@ export function failureToError(failure: ApiFailure): ApiError {
   );
 }
 
-/** The value of an answer; throws the `ApiError` of a refusal. */
+/** Returns the value of a successful answer, and throws the `ApiError` of a failed one. */
 export function unwrap<T>(answer: Answer<T>): T {
   if (answer.ok) return answer.value;
   throw failureToError(answer.error);
@@ -80,7 +80,7 @@ const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> =
   FST_ERR_BAD_URL: ['BAD_REQUEST', 'the path is not a valid URL path; percent-encode special characters'],
 };
 
-/** The client's view of anything thrown; null when it is our fault and the cause is for the log only. */
+/** Converts a thrown value to a client error. Returns null for an internal error, whose cause is only logged. */
 export function toApiError(error: unknown): ApiError | null {
   if (error instanceof ApiError) return error;
   if (error instanceof ArchiveUnavailableError)
@@ -89,19 +89,19 @@ export function toApiError(error: unknown): ApiError | null {
   const { code, statusCode } = error as Error & { code?: unknown; statusCode?: unknown };
   const known = typeof code === 'string' ? fastifyErrors[code] : undefined;
   if (known !== undefined) return new ApiError(known[0], known[1]);
-  // The body of a client that hung up or sent garbage: fastify marks what is the client's fault.
+  // Fastify gives a 4xx status to errors that the client caused, such as an aborted or malformed body.
   if (typeof statusCode === 'number' && statusCode >= 400 && statusCode < 500) {
     return new ApiError('BAD_REQUEST', 'the request could not be read; send it again');
   }
   return null;
 }
 
-/** Answers on a connection before, or without, what fastify makes of its requests, and closes it. */
+/** Writes an error response directly to the socket, bypassing Fastify, and closes the connection. */
 export function answerAtOnce(socket: Duplex, error: ApiError): void {
   socket.end(answerOf(error), () => socket.destroy());
 }
 
-/** The whole answer as it goes over the wire; the connection ends with it. */
+/** Serializes a complete HTTP response with `Connection: close`. */
 export function answerOf(error: ApiError): string {
   const body = JSON.stringify(error);
   const headers = {

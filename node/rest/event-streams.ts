@@ -1,6 +1,6 @@
 /**
- * Events as server-sent events (HTML, section 9.2). A stream holds no more than the id that it has come to and what its
- * client has not taken yet: who reads too slowly is told what it missed, or ended by `pace.ts`, and resumes by that id.
+ * Streams cluster events as server-sent events (HTML, section 9.2). A stream stores only its current event id and its
+ * unsent bytes. A slow client gets an `events-missed` event, or is disconnected by `pace.ts` and resumes by id.
  */
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import { pause } from '../lib/pause.ts';
@@ -10,20 +10,20 @@ import { ApiError } from './errors.ts';
 import { toJson } from './json.ts';
 import type { Principal } from './principal.ts';
 
-/** Proxies give up connections that are silent for a minute, some for half of one. */
+/** Proxies close connections that are idle for 60 s, and some after 30 s. */
 export const HEARTBEAT_MS = 15_000;
-/** After each look so much time is left to others: where much happens, one write carries many events. */
+/** The pause between reads of the feed. It yields the event loop and batches many events into one write. */
 const GATHER_MS = 50;
-/** Browsers come back after so long when a stream breaks. */
+/** The reconnection delay that browsers use after a stream breaks. */
 const RETRY_MS = 1_000;
-/** And after so long when there is nothing to come back for. */
+/** The reconnection delay after this node has announced that it will send no more events. */
 const LATE_RETRY_MS = 60_000;
 
 export interface EventStreamLimits {
   readonly maxEventStreams: number;
 }
 
-/** Of these places one caller gets a quarter at most. */
+/** One caller may open at most a quarter of `maxEventStreams`. */
 const SHARE = 4;
 
 export class EventStreams {
@@ -35,7 +35,7 @@ export class EventStreams {
     this.#most = maxEventStreams;
   }
 
-  /** Returns what leaves the place again. @throws ApiError UNAVAILABLE */
+  /** Takes a stream slot and returns the function that releases it. @throws ApiError UNAVAILABLE */
   enter({ tokenId, who }: Principal): Cancel {
     const caller = tokenId ?? who;
     const own = this.#byCaller.get(caller) ?? 0;
@@ -62,15 +62,15 @@ const tooMany = (why: string): ApiError =>
 export interface EventStreamDependencies {
   readonly feed: EventFeed;
   readonly staleMs: RestBackend['staleMs'];
-  /** Why there will be no more events here, though the node runs; null: there will be. */
+  /** Why this running node will produce no more events. Null in normal operation. */
   readonly whyOver: () => string | null;
-  /** Whether the client may still be told; asked before each piece. */
+  /** Whether the client is still authorized. It is checked before each batch. */
   readonly mayStay: () => Promise<boolean>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
-/** Until `signal` aborts, the client may not stay, or nothing will happen here any more; `after` null: from now on. */
+/** Yields events until `signal` aborts, the client loses access or the feed ends. A null `after` starts now. */
 export async function* tellEvents(
   { after, filter }: { readonly after: EventId | null; readonly filter: EventFilter },
   { feed, staleMs, whyOver, mayStay, clock, signal }: EventStreamDependencies,
@@ -83,7 +83,7 @@ export async function* tellEvents(
     at = upTo;
     const isQuiet = clock.monotonicMs() - toldAtMs >= HEARTBEAT_MS;
     if (isQuiet && at > feed.last && (staleMs() ?? HEARTBEAT_MS) < HEARTBEAT_MS) {
-      // This node lacks nothing, and never came to that id: it is of another log, such as that before a restore.
+      // This node is up to date but never reached that id, so it is from another log, such as one before a restore.
       const asked = at;
       at = feed.last;
       yield frame({ type: 'events-missed', id: at, atMs: null, after: asked });
@@ -102,13 +102,13 @@ export async function* tellEvents(
   }
 }
 
-/** Without data no client is told anything, yet it knows from where to resume, whatever its filter left out. */
+/** A frame without data raises no event, but advances the client's resume position past filtered events. */
 const position = (id: EventId): string => `id: ${id}\n\n`;
 
-/** The type stands in the data, so that one listener hears all. */
+/** The type is in the data instead of an `event:` field, so that one `message` listener receives all events. */
 const frame = (event: ClusterEvent): string => `id: ${event.id}\ndata: ${JSON.stringify(toJson(event))}\n\n`;
 
-/** Resolves when there is something new, at the latest after `withinMs`. */
+/** Resolves when the feed has new events, or after `withinMs`. */
 function news(feed: EventFeed, clock: Clock, withinMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {

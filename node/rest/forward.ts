@@ -1,7 +1,7 @@
 /**
- * Sends what only the master can answer to the master, and answers as it does. When the master is lost before it
- * answered, requests that may be repeated (reads; small JSON requests, by their Idempotency-Key) wait for the next
- * master and are sent again, so that the client sees one answer.
+ * Forwards requests that need the master and relays its responses. If the master is lost before it responds,
+ * repeatable requests (reads, and small JSON requests with an Idempotency-Key) are resent to the next master, so the
+ * client sees a single response.
  */
 
 import type { Duplex, Readable } from 'node:stream';
@@ -28,15 +28,15 @@ export interface ForwarderDependencies {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly random: Random;
-  /** Told how each attempt ended. */
+  /** Called with the outcome of each attempt. */
   readonly onAttempt: (outcome: RelayOutcome | 'unreachable') => void;
 }
 
-/** One request on its way through this node. */
+/** A request that is being forwarded. */
 interface Passage {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
-  /** A buffer can be sent again, a stream can't. */
+  /** A buffer can be resent, but a stream cannot. */
   readonly body: Buffer | Readable | null;
   readonly repeatable: boolean;
   readonly key: string | null;
@@ -52,8 +52,9 @@ export class Forwarder {
   }
 
   /**
-   * Returns the body to go on with when this node itself turned out to be master meanwhile; otherwise the reply is
-   * hijacked and answered. Throws NO_MASTER when there is nobody to answer, and CONFLICT when the master lacks the route.
+   * Hijacks the reply and relays the master's response. If this node has become the master meanwhile, it returns the
+   * body to process locally instead.
+   * @throws ApiError NO_MASTER if no master is reachable, CONFLICT if the master lacks the route
    */
   async forward(
     request: FastifyRequest,
@@ -73,7 +74,7 @@ export class Forwarder {
       if (authority.kind === 'other') {
         const failure = await this.#attempt(authority, passage, hungUp);
         if (failure === null) return undefined;
-        // A run may have gone on for long before its master was lost: the wait for the next begins now.
+        // The request may have waited long for a run before the master was lost, so restart the deadline.
         const lastedMs = clock.monotonicMs() - begunAtMs;
         if (lastedMs > this.#options.masterWaitMs / 10)
           deadline = begunAtMs + lastedMs + this.#options.masterWaitMs;
@@ -85,15 +86,15 @@ export class Forwarder {
   }
 
   /**
-   * Asks the next master what this node had begun when it stopped being master, by the same key. False: it can't be asked
-   * again, or there is no other.
+   * Resends a request to the next master, with the same idempotency key, after this node lost the leadership while
+   * handling it. Returns false if the request is not repeatable or there is no other master.
    */
   async takeOver(request: FastifyRequest, reply: FastifyReply): Promise<boolean> {
     const { config } = request.routeOptions;
     if (config.repeatable !== true || request.bodyText === null || reply.sent) return false;
     const { backend, nextMaster } = this.#deps;
     const authority = backend.authority();
-    // It leads until the other does.
+    // During a leadership transfer, this node remains the master until its successor takes over.
     if (authority.kind === 'self')
       await nextMaster.untilOther(authority, this.#options.electionGraceMs, clientSignal(reply));
     if (backend.authority().kind === 'self') return false;
@@ -116,7 +117,7 @@ export class Forwarder {
     return { ...base, body: await collect(payload, this.#options.maxBodyBytes), repeatable: true, key };
   }
 
-  /** Null when the request is dealt with. */
+  /** Returns null if the request is finished, and otherwise whether it may be resent. */
   async #attempt(
     master: Other,
     passage: Passage,
@@ -129,7 +130,7 @@ export class Forwarder {
       const stream = await opening;
       if (stream === null) {
         this.#deps.onAttempt('unreachable');
-        // Nothing was sent yet: safe to try again whatever it is.
+        // Nothing has been sent yet, so any request is safe to retry.
         return { repeatable: true };
       }
       const outcome = await relay(stream, {
@@ -174,7 +175,7 @@ export class Forwarder {
     return { repeatable: passage.repeatable };
   }
 
-  /** Ends an attempt when its master is no longer ours to ask: a dead machine doesn't close its connections. */
+  /** Opens a stream and destroys it when the master changes, because a dead machine does not close connections. */
   #open(
     master: Other,
     hungUp: AbortSignal,
@@ -184,7 +185,7 @@ export class Forwarder {
     const lost = new Promise<null>((resolve) => {
       giveUp = () => {
         resolve(null);
-        // Open already, or opened when nobody waits for it any more.
+        // The stream may be open already, or may open after the attempt was abandoned.
         void opening.then((stream) => stream?.on('error', () => {}).destroy());
       };
     });
@@ -223,7 +224,7 @@ const unreachable = (master: Other): ApiError =>
 async function collect(payload: Readable, limit: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
-  // Not `for await`: leaving it early would destroy the request and with it the answer.
+  // Leaving a `for await` loop early would destroy the request, and the error response with it.
   await new Promise<void>((resolve, reject) => {
     const onData = (chunk: Buffer) => {
       size += chunk.length;

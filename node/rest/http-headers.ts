@@ -1,16 +1,16 @@
-/** Headers of a message that passes through a node (RFC 9110, section 7.6.1). */
+/** Header handling for forwarded messages (RFC 9110, section 7.6.1). */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { endToEndPairs } from '../net/hop-by-hop.ts';
 
-/** Says on a forwarded request's answer that this node isn't (or no longer) master: ask the next one. */
+/** Marks a response to a forwarded request: this node is not the master, so the sender should try the next one. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';
 
 /** The `Accept` header of the command line in every release, which sends no `User-Agent`. */
 export const CLI_ACCEPT = 'application/json, */*;q=0.5';
 
-/** All headers but those meant for one hop only and those named in `drop`; repeated ones are kept apart. */
+/** Returns all headers except hop-by-hop ones and those in `drop`. Repeated headers are not merged. */
 export function endToEndHeaders(message: IncomingMessage, drop: readonly string[]): OutgoingHttpHeaders {
-  // A map: `constructor` and `__proto__` are names of headers like any other.
+  // A Map, because `constructor` and `__proto__` are valid header names.
   const kept = new Map<string, string[]>();
   for (const [name, value] of endToEndPairs(message)) {
     if (drop.includes(name)) continue;
@@ -18,7 +18,7 @@ export function endToEndHeaders(message: IncomingMessage, drop: readonly string[
     values.push(value);
     kept.set(name, values);
   }
-  // Node refuses a list where one value must stand, as for content-length.
+  // Node rejects an array for single-valued headers such as content-length.
   return Object.fromEntries(
     [...kept].map(([name, values]) => [name, values.length === 1 ? values[0] : values]),
   );
@@ -27,14 +27,13 @@ export function endToEndHeaders(message: IncomingMessage, drop: readonly string[
 export const hasBody = (message: IncomingMessage): boolean =>
   message.headers['transfer-encoding'] !== undefined || Number(message.headers['content-length'] ?? 0) > 0;
 
-/** HEAD is GET without the body of its answer. */
 export const isRead = (method: string): boolean => method === 'GET' || method === 'HEAD';
 
 const TELLING = ['token', 'secret', 'authorization'];
 
 /**
- * A URL as it may be logged: whatever somebody took for the place of a token is left out. Strangers choose it, so the
- * time that this takes grows with its length and no faster.
+ * Redacts everything that looks like a token, so that the URL can be logged. The input is untrusted, so this must run
+ * in linear time.
  */
 export function loggable(url: string): string {
   const query = url.indexOf('?') + 1;

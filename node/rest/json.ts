@@ -1,6 +1,7 @@
 /**
- * Nouns as the JSON of REST: keys in snake_case, moments (`…AtMs`, `atMs`, `sinceMs`) in RFC 3339 without the unit in the key.
- * The schema of an answer comes from the noun's own, so that a new field of a noun is told, and documented, by itself.
+ * Converts entities to REST JSON: keys become snake_case, and timestamps (`…AtMs`, `atMs`, `sinceMs`) become RFC 3339
+ * strings under a key without the unit. Response schemas are derived from the entity schemas, so a new field is
+ * returned and documented automatically.
  */
 import type { Static, TNull, TProperties, TSchema, TUnion, TUnsafe } from 'typebox';
 import { nullable } from '../../protocols/schema/fields.ts';
@@ -28,7 +29,7 @@ type JsonProperties<P extends TProperties> = {
 };
 
 const isMoment = (key: string): boolean => /(^at|^since|.At)Ms$/.test(key);
-/** Nouns have few keys, and lists of them many: each is put into snake_case once. */
+/** Caches converted keys, because long lists repeat the same few keys. */
 const jsonKeys = new Map<string, string>();
 function jsonKey(key: string): string {
   const known = jsonKeys.get(key);
@@ -52,7 +53,7 @@ export function toJson<T>(value: T): Json<T> {
   return json as Json<T>;
 }
 
-/** The schema of `toJson` of what `schema` describes. Bounds are left out: they are for what comes in. */
+/** The schema of the result of `toJson`. Bounds are dropped, because they apply only to input. */
 export function jsonOf<S extends TSchema>(schema: S): TUnsafe<Json<Static<S>>> {
   return describe(schema as Described) as unknown as TUnsafe<Json<Static<S>>>;
 }
@@ -61,7 +62,7 @@ export function jsonProperties<P extends TProperties>(properties: P): JsonProper
   return describeProperties(properties as unknown as Described['properties'] & object) as JsonProperties<P>;
 }
 
-/** The same properties, each or null: where nothing is known yet. */
+/** Makes every property nullable, for values that may not be known yet. */
 export const nullableProperties = <P extends TProperties>(
   properties: P,
 ): { [K in keyof P]: TUnion<[P[K], TNull]> } =>

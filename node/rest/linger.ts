@@ -1,6 +1,6 @@
 /**
- * Answering before the whole request was read. Closing at once would reset the connection, and the client could lose
- * the answer that explains it; so the rest is read and thrown away for a bounded while.
+ * Discards the rest of a request that was answered early, for at most `lingerMs`. Closing immediately would reset the
+ * connection, and the client could lose the response.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../lib/ports.ts';

@@ -1,16 +1,16 @@
-/** Callers on this machine who need no token: the users whom the operator trusts anyway, known by their sockets. */
+/** Identifies trusted local users, who need no token, by the owner of the client's socket. */
 import type { Socket } from 'node:net';
 import { userInfo } from 'node:os';
 import { orNull } from '../lib/or-null.ts';
 import type { SocketOwners } from '../os/socket-owners.ts';
 
 const ROOT = 0;
-/** What the kernel shows of users that the daemon's user namespace doesn't know (user_namespaces(7)). */
+/** The overflow uid, which the kernel reports for users unmapped in the daemon's namespace (user_namespaces(7)). */
 const NOBODY_IN_PARTICULAR = 65_534;
 
 /**
- * Root and the daemon's own user may read the daemon's token, so it would tell nothing more of them.
- * @param programsSpeakAsDaemon whether a run's program may come from the daemon's own user
+ * Root and the daemon's user can read the daemon's token, so requiring it of them would prove nothing.
+ * @param programsSpeakAsDaemon whether uploaded programs can connect as the daemon's user
  */
 export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): ReadonlySet<number> {
   const users = new Set([ROOT, own]);
@@ -19,14 +19,14 @@ export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): Reado
 }
 
 export interface LocalCallersOptions {
-  /** Asked at each request: how programs are isolated is known only when the worker has started. */
+  /** Called for each request, because the isolation of programs is known only after the worker has started. */
   readonly trusted: () => ReadonlySet<number>;
 }
 
 export class LocalCallers {
   readonly #options: LocalCallersOptions;
   readonly #owners: Pick<SocketOwners, 'ownerOf'>;
-  /** A connection's owner is its owner to the end. */
+  /** A cache. The owner of a connection never changes. */
   readonly #known = new WeakMap<Socket, Promise<number | null>>();
 
   constructor(
@@ -37,7 +37,7 @@ export class LocalCallers {
     this.#owners = dependencies.owners;
   }
 
-  /** Name of the trusted user at the other end; null: somebody else, or not on this machine. */
+  /** Returns the name of the trusted user at the other end, or null for an untrusted or remote caller. */
   async trusted(socket: Socket): Promise<string | null> {
     let asking = this.#known.get(socket);
     if (asking === undefined) {

@@ -59,7 +59,7 @@ export class RestMetrics {
 
   /** The text that Prometheus scrapes. Per-function metrics are only for callers that may see all tenants. */
   async scrape(withFunctions: boolean): Promise<string> {
-    // Their event-loop histogram and garbage-collection observer cost something: only for who looks.
+    // The event-loop histogram and the garbage-collection observer have overhead, so start them on the first scrape.
     if (!this.#processMetrics) {
       this.#processMetrics = true;
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 100 });
@@ -90,7 +90,7 @@ export class RestMetrics {
     gauges.appliedIndex.set(consensus.appliedIndex);
     gauges.masterKnown.set(consensus.leader === null ? 0 : 1);
     gauges.troubles.set(troubles.length);
-    // Counted elsewhere: a counter can be told a total only from the beginning.
+    // These totals are counted elsewhere. A counter has no setter, so reset it and add the total.
     for (const counter of [gauges.dropped, gauges.starts, gauges.droppedLogs]) counter.reset();
     for (const [reason, count] of Object.entries(this.#backend.invoker.droppedLogs ?? {}))
       gauges.droppedLogs.inc({ reason }, count);
@@ -100,7 +100,7 @@ export class RestMetrics {
     gauges.isMaster.set(consensus.role === 'leader' && consensus.ready ? 1 : 0);
   }
 
-  /** Only the master knows these; a node that no longer is shows none. */
+  /** Sets the cluster-wide gauges on the master, and removes them on any other node. */
   #feedCluster(): void {
     const gauges = this.#cluster;
     const labelled = [gauges.members, gauges.ways, gauges.freeWays, gauges.tableVersion];

@@ -1,6 +1,6 @@
 /**
- * Waits for the next master. While one is being elected, which takes a moment, clients are better served late than told
- * to ask again; when it takes longer, something is wrong, and they are told so at once.
+ * Holds requests during an election, which is normally short enough that a delay is better than an error. After
+ * `electionGraceMs` without a master, requests fail immediately.
  */
 import type { FastifyReply } from 'fastify';
 import { pause } from '../lib/pause.ts';
@@ -17,7 +17,7 @@ export interface NextMasterDependencies {
 export class NextMaster {
   readonly #options: RestOptions;
   readonly #deps: NextMasterDependencies;
-  /** Since when there is none, by the monotonic clock; null: there is one. */
+  /** The monotonic time at which the master was lost. Null while there is one. */
   #noneSinceMs: number | null = null;
 
   constructor(options: RestOptions, dependencies: NextMasterDependencies) {
@@ -25,7 +25,7 @@ export class NextMaster {
     this.#deps = dependencies;
   }
 
-  /** @returns a call that ends it */
+  /** Starts tracking the master. Returns a function that stops it. */
   watch(): Cancel {
     const look = (): void => {
       const isNone = this.#deps.backend.authority().kind === 'none';
@@ -35,7 +35,7 @@ export class NextMaster {
     return this.#deps.backend.onAuthority(look);
   }
 
-  /** Who answers; that there is nobody is said only when there has been nobody for a while. */
+  /** Returns the current authority. It returns `none` only after the grace period, or if the client disconnects. */
   async known(reply: FastifyReply): Promise<Authority> {
     const { backend, clock } = this.#deps;
     for (let hungUp: AbortSignal | null = null; ; ) {
@@ -48,7 +48,7 @@ export class NextMaster {
     }
   }
 
-  /** Resolves as soon as another than `asked` is to be asked, and after `waitMs` at the latest. */
+  /** Resolves when the authority differs from `asked`, or after `waitMs`. */
   async untilOther(asked: Authority, waitMs: number, hungUp: AbortSignal): Promise<void> {
     const other = new AbortController();
     const unwatch = this.onOther(asked, () => other.abort());
@@ -56,7 +56,7 @@ export class NextMaster {
     unwatch();
   }
 
-  /** Calls `listener` once another than `asked` is to be asked: at once when it is so already. */
+  /** Calls `listener` when the authority differs from `asked`, immediately if it already does. */
   onOther(asked: Authority, listener: () => void): Cancel {
     const { backend } = this.#deps;
     const look = (): void => {

@@ -18,7 +18,7 @@ const MAX_NAMED_MEMBERS = 10;
 
 type Cluster = ReturnType<RestBackend['cluster']>;
 
-/** Judges the master's 400, 404 or 405 for a request that this node has a route for. Null: the refusal stands. */
+/** Interprets the master's 400, 404 or 405 for a route that this node has. Null means relay it unchanged. */
 export function upgradeNeeded(
   request: FastifyRequest,
   { status, body }: { readonly status: number; readonly body: string },
@@ -40,7 +40,7 @@ function lackedRoute(
     : null;
 }
 
-/** The master lists the keys of the object that it refused. They tell the top level from a nested object. */
+/** The master lists the allowed keys of the rejected object, which distinguishes the top level from a nested one. */
 function lackedKey({ routeOptions: { schema } }: FastifyRequest, body: string): string | null {
   const [, key = '', part, allowed = ''] = UNKNOWN_KEY.exec(body) ?? [];
   const { properties = {} } = ((part === 'body' ? schema?.body : schema?.querystring) ?? {}) as Described;

@@ -1,11 +1,11 @@
-/** The OpenAPI document: generated from the schemas that validate, so that the two can't drift apart. */
+/** Generates the OpenAPI document from the validation schemas, so that the two cannot diverge. */
 import { fastifySwagger } from '@fastify/swagger';
 import Type from 'typebox';
 import { withComponents } from './components.ts';
 import type { RouteScope } from './principal.ts';
 import type { App } from './routes/context.ts';
 
-/** `idempotencyKey` reads it; it is described here, because fastify would have it in the schema's own words. */
+/** This schema only documents the header. `idempotencyKey` validates it, with a clearer error message. */
 const KeyHeader = Type.Object({
   'Idempotency-Key': Type.Optional(
     Type.String({

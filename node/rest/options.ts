@@ -4,13 +4,13 @@ import type { TlsFiles } from './tls.ts';
 export interface RestOptions {
   /** Address or name to listen on. @default 127.0.0.1 */
   readonly host: string;
-  /** 0: any free port. @default 8200 */
+  /** 0 selects any free port. @default 8200 */
   readonly port: number;
-  /** The listener for function URLs, and the domain of their host names; null: none. @default null */
+  /** The listener for function URLs and the domain of their host names. Null disables it. @default null */
   readonly functionUrls: { readonly host: string; readonly port: number; readonly domain: string } | null;
-  /** Certificate and key; null: HTTP without encryption. @default null */
+  /** Certificate and key. Null serves plain HTTP. @default null */
   readonly tls: TlsFiles | null;
-  /** Names (without port) that a Host header may have beside IP addresses and localhost. @default [] */
+  /** Names (without port) that are accepted in the Host header, besides IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
   /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
   readonly proxyTimeout: number | 'auto' | null;
@@ -20,40 +20,37 @@ export interface RestOptions {
   readonly maxFileBytes: number;
   /** Largest JSON body, bytes. @default 1048576 */
   readonly maxBodyBytes: number;
-  /** Requests a second of each caller; null: any number. @default 200 */
+  /** Requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
-  /** Open connections at most, for each listener. @default 2048 */
+  /** Maximum open connections per listener. @default 2048 */
   readonly maxConnections: number;
-  /** Of them from one address, loopback aside. @default 512 */
+  /** Maximum open connections from one address. Loopback is exempt. @default 512 */
   readonly maxConnectionsPerAddress: number;
-  /** Clients that follow events at most. @default 128 */
+  /** Maximum open event streams. @default 128 */
   readonly maxEventStreams: number;
-  /** In so long, a body and an answer have to go on by `slowestBytesPerSecond`. @default 10000 and 30000 */
+  /** The windows over which request and response bodies must average `slowestBytesPerSecond`. @default 10000, 30000 */
   readonly bodyPatienceMs: number;
   readonly answerPatienceMs: number;
-  /** Slower than any line that a person would wait at. @default 500 */
+  /** The minimum transfer rate, which is well below that of any usable link. @default 500 */
   readonly slowestBytesPerSecond: number;
   /** A client's time to send its headers. @default 15000 */
   readonly headersTimeoutMs: number;
   /** A client's time to send its whole request, uploads included. @default 900000 */
   readonly requestTimeoutMs: number;
-  /** For how long clients are told that an idle connection is kept for their next request. @default 30000 */
+  /** The keep-alive timeout that is advertised to clients. @default 30000 */
   readonly keepAliveMs: number;
   /**
-   * It is kept so much longer, because a request that crosses its closing is lost: a busy client begins to count late,
-   * and proxies go by their own 60 s, whatever they are told. @default 45000
+   * How much longer than advertised an idle connection stays open. A request that is sent while the connection closes
+   * is lost; busy clients start their timer late, and proxies use their own 60 s. @default 45000
    */
   readonly keepAliveGraceMs: number;
-  /**
-   * How long the rest of a refused body is read and thrown away, so that the client gets to read the refusal. @default
-   * 5000
-   */
+  /** How long the rest of a rejected body is discarded, so that the client can read the error. @default 5000 */
   readonly lingerMs: number;
-  /** For so long after a master was lost, requests that come in wait for the next instead of being refused. @default 1000 */
+  /** For this long after the master is lost, new requests wait for the next one instead of failing. @default 1000 */
   readonly electionGraceMs: number;
   /** How long a request whose master was lost waits for the next master. @default 10000 */
   readonly masterWaitMs: number;
-  /** How long it waits before it asks the same one again that didn't answer as master. @default 50 */
+  /** The delay before a forwarded request is resent to the same master. @default 50 */
   readonly masterRetryMs: number;
   /** How long `stop()` lets requests finish. @default 3000 */
   readonly stopTimeoutMs: number;

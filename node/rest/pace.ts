@@ -1,20 +1,20 @@
 /**
- * Ends exchanges whose client is too slow: a body that drips, an answer that nobody takes. Each holds a connection, and
- * some a place in a queue or a follower of output, for as long as the client likes. What counts is what the client
- * does: while we are the ones who don't read or have nothing to say, no time passes.
+ * Disconnects clients that send a request body or read a response too slowly. Such a client could otherwise hold a
+ * connection, a queue slot or an output stream indefinitely. Time counts only while the server is waiting for the
+ * client.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../lib/ports.ts';
 
 export interface PaceOptions {
-  /** In this time, bytes of `slowestBytesPerSecond` have to come, or go. */
+  /** The window over which a request body must average `slowestBytesPerSecond`. */
   readonly bodyPatienceMs: number;
-  /** The same for answers; longer, because people read at a terminal that they may stop. */
+  /** The window for responses. It is longer, because a user may pause the terminal that displays the output. */
   readonly answerPatienceMs: number;
   readonly slowestBytesPerSecond: number;
 }
 
-/** Bytes that went one way until a moment. */
+/** The number of bytes transferred in one direction at a point in time. */
 interface Mark {
   readonly bytes: number;
   readonly atMs: number;
@@ -38,7 +38,7 @@ export class Pace {
     options: PaceOptions,
     dependencies: {
       readonly clock: Clock;
-      /** Ends the exchange. */
+      /** Called to abort an exchange that is too slow. */
       readonly onSlow: (exchange: Pick<Exchange, 'request' | 'response'>, what: 'body' | 'answer') => void;
     },
   ) {
@@ -52,7 +52,7 @@ export class Pace {
     this.#cancel = this.#clock.every(Math.min(bodyPatienceMs, answerPatienceMs) / 4, () => this.#look());
   }
 
-  /** Returns what ends it. Of a request that doesn't come from a socket nothing is known: it is left alone. */
+  /** Returns a function that stops watching. Requests that are not on a socket have no byte counts and are ignored. */
   watch(request: IncomingMessage, response: ServerResponse): Cancel {
     const atMs = this.#clock.monotonicMs();
     const { bytesRead, bytesWritten } = request.socket;
@@ -77,12 +77,12 @@ export class Pace {
     for (const exchange of this.#exchanges) {
       const { request, response } = exchange;
       const { socket } = request;
-      // Bytes that wait here for whoever reads the body are no fault of the client.
+      // Buffered bytes mean that the server is the slow side, not the client.
       const reads = !request.complete && request.readableLength === 0;
       exchange.read = this.#move(exchange.read, socket.bytesRead, reads, bodyPatienceMs, () =>
         this.#onSlow(exchange, 'body'),
       );
-      // A socket counts what was written to it; what nobody took yet is still its own.
+      // `bytesWritten` includes bytes that are still buffered.
       const gone = socket.bytesWritten - socket.writableLength;
       const takes = response.headersSent && socket.writableLength > 0;
       exchange.taken = this.#move(exchange.taken, gone, takes, answerPatienceMs, () =>
@@ -91,7 +91,7 @@ export class Pace {
     }
   }
 
-  /** The mark to go on with. */
+  /** Calls `slow` if a window has ended below the minimum rate. Returns the start of the current window. */
   #move(mark: Mark, bytes: number, counts: boolean, patienceMs: number, slow: () => void): Mark {
     const atMs = this.#clock.monotonicMs();
     if (!counts) return { bytes, atMs };

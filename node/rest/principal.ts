@@ -1,30 +1,30 @@
-/** Who asks, and how much they may. */
+/** The authenticated caller of a request and its permissions. */
 import { SCOPES, type Scope, type TokenId } from '../../protocols/schema/token.ts';
 
 export interface Principal {
   readonly scope: Scope;
-  /** Of the token that was shown; null: known without one, as a trusted user of the machine or as a member. */
+  /** The id of the presented token. Null for a trusted local user or a member, which need none. */
   readonly tokenId: TokenId | null;
-  /** For people: the name of the token, of the user or of the node. */
+  /** The display name of the token, user or node. */
   readonly who: string;
   /**
-   * This node itself answers for it: for a user of its machine whom it trusts, or who holds its own token. Other nodes
-   * then know this node, and need see no token.
+   * Whether this node vouches for the caller, who is a trusted local user or presented the node's own token. Such
+   * requests are forwarded under the node's identity, without a token.
    */
   readonly trusted: boolean;
-  /** Whose things alone it may touch; null: everybody's. */
+  /** The tenant that the caller is restricted to, or null if it may access all tenants. */
   readonly tenant: string | null;
 }
 
 /**
- * Why a token is of no use. It is told to its bearer only, for an id is known only by the whole token. `UNDECIDED`: it
- * may have been made a moment ago, and too many wait already to be told.
+ * Why a token was rejected. This leaks nothing, because a token's id can be derived only from the whole token.
+ * `UNDECIDED`: the token may be too new to have replicated, and too many requests are already waiting.
  */
 export type BearerFault = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'UNDECIDED';
 
 /**
- * What a route asks for; `anyone`: nothing, but a token that is shown must be right all the same; `probe`: nothing, and it
- * isn't looked who asks, so that what watches a node is answered whatever it sends along.
+ * The scope that a route requires. `anyone` needs no token but rejects an invalid one. `probe` skips authentication
+ * entirely, so that health checks succeed whatever headers they send.
  */
 export type RouteScope = Scope | 'anyone' | 'probe';
 

@@ -1,7 +1,6 @@
 /**
- * How often each caller may ask, so that none takes the node from the others: bearers by their token, strangers by their
- * address, members by their key for all whom they pass requests on for. Trusted users of this machine may ask as
- * often as they like: they could stop the node as well.
+ * Per-caller rate limits. Requests are counted by token, by address for anonymous callers, and by member for forwarded
+ * requests. Trusted local users are exempt, because they could stop the node anyway.
  */
 import rateLimit from '@fastify/rate-limit';
 import type { FastifyRequest } from 'fastify';
@@ -10,21 +9,21 @@ import { networkOf } from '../net/addresses.ts';
 import { ApiError } from './errors.ts';
 import type { App } from './routes/context.ts';
 
-/** Long enough for a burst, such as a page that is drawn anew; short enough to wait for. */
+/** Long enough to absorb a burst such as a page reload, and short enough for a client to wait out. */
 const WINDOW_MS = 5_000;
-/** A member passes on what many callers ask, each of whom its own node has counted. */
+/** A member forwards the requests of many callers, and has already applied the limit to each. */
 const MEMBER_FACTOR = 20;
 /** Direct invocations need no commit, and their queues are bounded. They are counted apart from other requests. */
 const INVOCATION_FACTOR = 100;
-/** Counters at a time; the one that wasn't used for longest goes. */
+/** The maximum number of counters. The least recently used one is evicted. */
 const MOST_CALLERS = 5_000;
-/** Counted by themselves: who asks too much else shall still be seen to be in trouble. */
+/** These routes have separate counters, so that monitoring still works for a caller that is over its limit. */
 const WATCHED: ReadonlySet<string> = new Set(['/healthz', '/metrics']);
-/** Answered to anyone, with a word. */
+/** Anonymous callers get a one-word response from this route. */
 const BRIEF = '/healthz';
 
 export interface RateLimitOptions {
-  /** Requests a second; null: any number. Read with each request: it may change. */
+  /** Requests per second, or null for no limit. It is read for each request, because it can change at run time. */
   readonly rateLimit: number | null;
 }
 
@@ -52,16 +51,17 @@ export class RateLimits {
   }
 
   /**
-   * Of who shows no token. The brief answer of /healthz costs less than a refusal, and behind a proxy all have one
-   * address: counted, a flood of strangers would have the proxy take the node for broken. @throws ApiError RATE_LIMITED
+   * Counts a request without a token, except to /healthz. That response is cheaper than a refusal, and behind a proxy
+   * all clients share one address, so an anonymous flood would fail the proxy's health checks.
+   * @throws ApiError RATE_LIMITED
    */
   async countUnnamed(request: FastifyRequest): Promise<void> {
     if (request.routeOptions.url !== BRIEF) await this.countStranger(request);
   }
 
   /**
-   * Of who isn't known, or has shown a wrong token. A right one is never refused for the wrong ones that came from its
-   * address: behind a proxy all have the same.
+   * Counts an unauthenticated request by its address. Valid tokens are counted separately, so that they are not
+   * refused because of other clients behind the same proxy.
    * @throws ApiError RATE_LIMITED
    */
   async countStranger(request: FastifyRequest): Promise<void> {
@@ -80,7 +80,7 @@ export class RateLimits {
     );
   }
 
-  /** Of who is known by now. @throws ApiError RATE_LIMITED */
+  /** Counts an authenticated request. @throws ApiError RATE_LIMITED */
   async countKnown(request: FastifyRequest): Promise<void> {
     const sender = this.#senderOf(request);
     if (sender !== null) return this.#check(request, `member ${sender}`, MEMBER_FACTOR);

@@ -1,4 +1,4 @@
-/** One attempt to have the master answer a request: HTTP/1.1 over one byte stream, bodies streamed both ways. */
+/** One attempt to forward a request to the master: HTTP/1.1 over a byte stream, with bodies streamed both ways. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { request as httpRequest } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
@@ -10,27 +10,29 @@ const MAX_REFUSAL_BYTES = 64 * 1024;
 export interface RelayJob {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /** A stream is used up by this attempt; null: no body. */
+  /** Null if there is no body. A stream is consumed by this attempt. */
   readonly body: Buffer | Readable | null;
-  /** Set on top of the client's own headers. */
+  /** These override the client's headers. */
   readonly extraHeaders: OutgoingHttpHeaders;
-  /** What the answerer shall know the caller by; null: by this node, which answers for it. */
+  /** The Authorization header to send. Null if this node vouches for the caller. */
   readonly authorization: string | null;
   readonly servedBy: string;
   /** Whether a 400, 404 or 405 means that the master does not have the route, or a key of the request. */
   readonly lacksRoute: (status: number, body: string) => boolean;
-  /** Called before the first byte goes to the client: from here on the request can't be tried again. */
+  /** Called before the first byte is sent to the client. After that, the request cannot be retried. */
   readonly onAnswer: () => void;
 }
 
 /**
- * `answered`: the client has the whole answer, or a broken connection when the master was lost in its middle. `lost`:
- * nothing was sent to the client. `not-master`: likewise; the answerer isn't master. `no-route`: likewise; the master
- * runs an older release. `gone`: the client hung up.
+ * - `answered`: the client got the whole response, or a broken connection if the master was lost partway.
+ * - `lost`: the master was lost, and nothing was sent to the client.
+ * - `not-master`: the target is not the master, and nothing was sent to the client.
+ * - `no-route`: the master runs an older release, and nothing was sent to the client.
+ * - `gone`: the client disconnected.
  */
 export type RelayOutcome = 'answered' | 'lost' | 'not-master' | 'no-route' | 'gone';
 
-/** Owns `stream` and destroys it in the end, also when it throws. */
+/** Takes ownership of `stream` and always destroys it. */
 export async function relay(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
   try {
     return await exchange(stream, job);
@@ -41,7 +43,7 @@ export async function relay(stream: Duplex, job: RelayJob): Promise<RelayOutcome
 
 function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
   const { request, response, body } = job;
-  // Of a stream that was over before it was asked Node's client hears nothing, and would wait for ever.
+  // Node's HTTP client would wait forever on a stream that is already destroyed.
   if (stream.destroyed) return Promise.resolve('lost');
   return new Promise((resolve) => {
     let answering = false;
@@ -60,7 +62,7 @@ function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
     };
     const onClientClose = () => finish(answering ? 'answered' : 'gone');
     response.once('close', onClientClose);
-    // Once the answer is on its way, a write that fails (the master has stopped reading) doesn't matter any more.
+    // Once the response has begun, write errors are harmless: the master has just stopped reading the body.
     upstream.on('error', () => {
       if (!answering) finish('lost');
     });
@@ -68,7 +70,7 @@ function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
     upstream.once('response', async (answer) => {
       answering = true;
       answer.on('error', () => {});
-      // A body that was streamed can't be sent again; then the client gets this refusal as it is.
+      // A streamed body cannot be resent, so in that case the client gets this refusal.
       if (answer.headers[NOT_MASTER_HEADER] !== undefined && !isStream(body)) return finish('not-master');
       const { statusCode: status = 502 } = answer;
       let refusal: Buffer | null = null;
@@ -85,19 +87,19 @@ function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
       try {
         response.writeHead(status, { ...headers, 'fsched-served-by': job.servedBy });
       } catch {
-        // Such as a status of 099. Nothing of it may be thrown here, where nobody would catch it.
+        // The status may be invalid, such as 099. An exception in this listener would be unhandled.
         return void response.destroy();
       }
       if (refusal !== null) return void response.end(refusal);
       response.flushHeaders();
       answer.pipe(response);
-      // Half an answer must not look like a whole one.
+      // A truncated response must not look complete.
       answer.once('close', () => {
         if (!answer.complete) response.destroy();
       });
     });
     if (isStream(body)) {
-      // The master may have something to say before the first byte of the body comes.
+      // The master may respond before the first byte of the body arrives.
       upstream.flushHeaders();
       body.pipe(upstream);
     } else upstream.end(body ?? undefined);
@@ -108,9 +110,9 @@ const isStream = (body: RelayJob['body']): body is Readable => body !== null && 
 
 function upstreamHeaders(job: RelayJob): OutgoingHttpHeaders {
   const headers = {
-    // `expect` was answered here.
+    // This node has already handled `expect`.
     ...endToEndHeaders(job.request, ['authorization', 'expect']),
-    // By itself: a caller may not take it from the others on the way by calling it a header of one hop.
+    // Set separately, so that a caller cannot strip it by listing it in `Connection` and gain this node's identity.
     ...(job.authorization !== null && { authorization: job.authorization }),
     ...job.extraHeaders,
   };

@@ -1,11 +1,11 @@
-/** Requests as parts of traces (https://www.w3.org/TR/trace-context/). */
+/** Trace context for REST requests (https://www.w3.org/TR/trace-context/). */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { readTraceParent, type TraceParent, traceIdOf } from '../../protocols/schema/trace.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { isRead } from './http-headers.ts';
 
-/** What a request belongs to, for what it causes. Absent: to nothing. */
+/** The request's trace context, to pass on to the work that it causes. Empty if it has no valid one. */
 export function traceOf({ headers }: Pick<FastifyRequest, 'headers'>): {
   readonly traceparent?: TraceParent;
 } {
@@ -13,15 +13,15 @@ export function traceOf({ headers }: Pick<FastifyRequest, 'headers'>): {
   return traceparent === null ? {} : { traceparent };
 }
 
-/** For the log; undefined: it belongs to none. */
+/** The trace id for log lines, or undefined if the request is not traced. */
 export function traceIdOfRequest(request: Pick<FastifyRequest, 'headers'>): string | undefined {
   const { traceparent } = traceOf(request);
   return traceparent && traceIdOf(traceparent);
 }
 
 /**
- * Tells of requests that change something, and of others whose callers trace them: pages that are read again and again
- * would hide them. From here on the request belongs to its own place, also at the master that it is passed on to.
+ * Records a span for each write, and for reads that the caller traces; polling would otherwise flood the traces. It
+ * replaces the `traceparent` header, so that later work, also on the master, becomes a child of this span.
  */
 export function traceRequest(
   request: FastifyRequest,

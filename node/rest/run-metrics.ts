@@ -1,6 +1,6 @@
 /**
- * What becomes of runs, as counters and histograms. Only the node that is master counts, so that the sum over all nodes has
- * each run once; one that no longer leads keeps what it has counted, as counters never go back.
+ * Counters and histograms of runs. Only the master counts, so the sum over all nodes includes each run once. A former
+ * master keeps its values, because counters must not decrease.
  */
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { RunSpec, TERMINAL_STATES } from '../../protocols/schema/run.ts';
@@ -11,7 +11,7 @@ const PURPOSES = RunSpec.properties.purpose.enum;
 const ATTEMPTS = ['first', 'second'] as const;
 const COUNTED = 'Recorded by the current master; sum over all nodes.';
 
-/** @returns a call that ends the counting */
+/** Returns a function that stops counting. */
 export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onRunProgress'>): Cancel {
   const ended = new Counter({
     name: 'fsched_runs_ended_total',
@@ -46,7 +46,7 @@ export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onR
     registers,
   });
   for (const attempt of ATTEMPTS) races.inc({ attempt }, 0);
-  // A rate is known only of what was there before the first of its kind.
+  // Start each series at zero, because Prometheus would otherwise miss the first increment in a rate.
   for (const purpose of PURPOSES) {
     for (const state of TERMINAL_STATES) ended.inc({ purpose, state }, 0);
     attempts.inc({ purpose }, 0);

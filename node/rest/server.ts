@@ -1,7 +1,7 @@
 /**
- * The REST server of one node. Two HTTP servers feed one fastify application: the public one, and an internal one
- * that listens nowhere and is handed the byte streams on which other members forward requests. Function URLs have
- * their own listener and application, with the same timeouts, certificate and shutdown.
+ * The REST server of one node. Two HTTP servers feed one Fastify application: the public one, and an internal one that
+ * has no listener and serves the mesh streams on which other members forward requests. Function URLs have their own
+ * listener and application, with the same timeouts, certificate and shutdown.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -44,7 +44,7 @@ export class RestServerError extends Error {
 export interface RestDependencies extends Pick<DoorDependencies, 'localUser'> {
   readonly backend: RestBackend;
   readonly logger: Logger;
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
   readonly clock: Clock;
   readonly random: Random;
@@ -53,18 +53,18 @@ export interface RestDependencies extends Pick<DoorDependencies, 'localUser'> {
 export interface RestServer extends AsyncDisposable {
   /** Listens. Throws `RestServerError`: TLS, LISTEN_FAILED, STOPPED. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
-  /** Lets requests in progress finish for `stopTimeoutMs`, then breaks them off. */
+  /** Waits up to `stopTimeoutMs` for requests in progress, then aborts them. */
   stop(): Promise<void>;
   /** Serves the HTTP requests that a member sends on this stream; owns the stream. */
   acceptForwarded(stream: Duplex, from: NodeId): void;
   /**
-   * Reads certificate and key again, if there are any, and shows them to whoever connects from now on; connections
-   * that are open stay. A pair that is no good leaves the old one in place, and is told in the log.
+   * Reloads the certificate and key, if TLS is configured, for new connections. If they are invalid, it logs an error
+   * and keeps the old pair.
    */
   reloadTls(): Promise<void>;
-  /** From the next request on callers may ask so often; null: as often as they like. */
+  /** Changes the rate limit for subsequent requests. Null removes it. */
   limitRate(perSecond: number | null): void;
-  /** What is wrong with the certificate, for the operator; null: nothing, or there is none. */
+  /** A health warning about the certificate. Null if it is fine or TLS is not configured. */
   certificateTrouble(): string | null;
   /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
   readonly url: string;
@@ -72,16 +72,16 @@ export interface RestServer extends AsyncDisposable {
   readonly functionUrls: string | null;
 }
 
-/** How often it is looked whether the certificate is about to expire. */
+/** The interval between checks of the certificate's expiry. */
 const EXPIRY_PERIOD_MS = 12 * 3_600_000;
 
-/** Requests that a client may send on a connection before the one in progress is answered; hardly any sends one. */
+/** The maximum number of pipelined requests that may wait on one connection. Few clients pipeline at all. */
 const MOST_WAITING = 8;
 
 export const createRestServer = (options: Partial<RestOptions>, dependencies: RestDependencies): RestServer =>
   new FastifyRestServer({ ...restDefaults, ...options }, dependencies);
 
-/** The client is told where it hasn't been told anything yet. */
+/** Disconnects a slow client, with a 408 if no response has begun. */
 function endSlow(
   { request, response }: { readonly request: IncomingMessage; readonly response: ServerResponse },
   what: 'body' | 'answer',
@@ -125,11 +125,11 @@ class FastifyRestServer implements RestServer {
   readonly #urlApp: App | null;
   functionUrls: string | null = null;
   readonly #senders = new WeakMap<Duplex, NodeId>();
-  /** Requests that were refused without `100 Continue`: what follows on their connection can't be told apart. */
+  /** Requests refused without `100 Continue`. Their connections must close, because a body may or may not follow. */
   readonly #refused = new WeakSet<IncomingMessage>();
   readonly #streams = new Set<Duplex>();
   readonly #pace: Pace;
-  /** How many requests of a connection wait for those before them. */
+  /** The number of pipelined requests that are waiting on each connection. */
   readonly #waiting = new WeakMap<Duplex, number>();
   #inProgress = 0;
   #whenIdle = () => {};
@@ -169,7 +169,7 @@ class FastifyRestServer implements RestServer {
       forwarder: new Forwarder(options, { backend, nextMaster, logger, clock, random, onAttempt }),
       localUser,
       tracing: dependencies.tracing,
-      // Over the mesh, a stream stands in the place of the socket.
+      // For a forwarded request, `raw.socket` is the mesh stream.
       senderOf: ({ raw }) => this.#senders.get(raw.socket) ?? null,
       mustClose: (request) => this.#state === 'stopping' || this.#refused.has(request),
       functionUrlOf: (task) =>
@@ -270,7 +270,7 @@ class FastifyRestServer implements RestServer {
       if (error instanceof TlsError) throw new RestServerError('TLS', error.message, error);
       throw error;
     }
-    // A node with an expired certificate is still a member that runs functions: it starts.
+    // An expired certificate does not prevent startup, because the node can still vote and run functions.
     const look = (): void => {
       const trouble = this.#tls && certificateTrouble(this.#tls, clock.nowMs());
       if (trouble?.refused) logger.error({}, trouble.message);
@@ -320,7 +320,7 @@ class FastifyRestServer implements RestServer {
       ? createHttpsServer({ ...limits, handshakeTimeout: headersTimeoutMs }, serve)
       : createServer(limits, serve);
     server.keepAliveTimeoutBuffer = keepAliveGraceMs;
-    // A client that asks first is told "too large" before it sends a byte.
+    // A client that sends `Expect: 100-continue` gets a 413 before it sends an oversized body.
     server.on('checkContinue', (request, response) => {
       if (exceededLimit(request, this.#options) !== null) this.#refused.add(request);
       else response.writeContinue();
@@ -331,7 +331,7 @@ class FastifyRestServer implements RestServer {
 
   #acceptWebSockets(server: Server): void {
     server.on('upgrade', (request, socket, early) => {
-      // The server no longer counts the connection among those that it closes.
+      // After an upgrade, the HTTP server no longer closes this socket on shutdown, so track it here.
       this.#streams.add(socket);
       socket.once('close', () => this.#streams.delete(socket));
       const response = responseToHandshake(request, early);
@@ -340,8 +340,8 @@ class FastifyRestServer implements RestServer {
   }
 
   /**
-   * One request of a connection is in progress at a time. Those that were sent before it was answered (pipelined) would
-   * go on without end: Node tells of the end of a connection only the answer that is being written to it.
+   * Delays a pipelined request until the previous response has finished. Node reports a closed connection only to the
+   * response that owns the socket, so a handler started earlier might never be cancelled.
    */
   #awaitTurn(socket: Duplex, response: ServerResponse, begin: () => void): void {
     const waiting = this.#waiting.get(socket) ?? 0;

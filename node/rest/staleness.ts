@@ -1,15 +1,15 @@
 /**
- * Old answers, for who would rather have one than none: by RFC 9111 `Cache-Control: max-stale[=SECONDS]` allows them, and
- * the header `Age` tells how old one may be. Any node gives them, also while there is no master.
+ * Stale reads. A client allows them with `Cache-Control: max-stale[=SECONDS]` (RFC 9111), and the `Age` header bounds
+ * their age. Any node can serve them, even while there is no master.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { RestBackend } from './backend.ts';
 import { isRead } from './http-headers.ts';
 
-/** Says that it is more than can be told (RFC 9111, section 1.2.2). */
+/** The value for an age that cannot be represented (RFC 9111, section 1.2.2). */
 const UNKNOWN_AGE = 2 ** 31;
 
-/** Null: it must not be old. */
+/** The maximum staleness that the request accepts, or null if it accepts none. */
 function mostStaleMs({ method, headers }: FastifyRequest): number | null {
   if (!isRead(method)) return null;
   for (const directive of headers['cache-control']?.split(',') ?? []) {
@@ -19,7 +19,7 @@ function mostStaleMs({ method, headers }: FastifyRequest): number | null {
   return null;
 }
 
-/** Whether this node may answer by what it knows. */
+/** Whether this node may serve the request from its local state. If so, it sets the `Age` header. */
 export function mayBeOld(
   request: FastifyRequest,
   reply: FastifyReply,

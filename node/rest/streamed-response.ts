@@ -1,4 +1,4 @@
-/** The two ends of a response whose body is streamed. */
+/** Helpers to begin and to abort a streamed response. */
 import type { ServerResponse } from 'node:http';
 import { TLSSocket } from 'node:tls';
 

@@ -1,6 +1,6 @@
 /**
- * Whose things a request may see and make. A token may be of one tenant; whoever else asks may speak for one by the
- * header `Fsched-Tenant`, sees all without it, and makes what is of no other tenant.
+ * Determines which tenants a request can access. A token may be restricted to one tenant. Other callers can select a
+ * tenant with the `Fsched-Tenant` header; without it they see all tenants and create in the default one.
  */
 
 import type { FastifyRequest } from 'fastify';
@@ -13,13 +13,13 @@ import type { Principal, RouteScope } from './principal.ts';
 export const TENANT_HEADER = 'fsched-tenant';
 
 export interface Reach {
-  /** Of whom that is which is made. */
+  /** The tenant that owns what the request creates. */
   readonly own: string;
-  /** Nothing but what is of this tenant or of its parts; null: all. */
+  /** The request sees only this tenant and its sub-tenants. Null means all tenants. */
   readonly within: string | null;
 }
 
-/** @throws ApiError of a name that is none, or that the token isn't of */
+/** @throws ApiError if the header has an invalid name, or a tenant that the token cannot access */
 export function reachOf({ headers, principal }: FastifyRequest): Reach {
   const asked = headers[TENANT_HEADER];
   const bound = principal?.tenant ?? null;
@@ -43,7 +43,7 @@ export const qualify = (request: FastifyRequest, name: string): QualifiedName =>
 export const sees = ({ within }: Reach, noun: { readonly tenant?: string }): boolean =>
   within === null || isWithin(tenantOf(noun), within);
 
-/** @throws ApiError FORBIDDEN where a token of one tenant would change what is of all */
+/** @throws ApiError FORBIDDEN if a token that is restricted to a tenant attempts a cluster-wide operation */
 export function checkTenant({ tenant }: Principal, scope: RouteScope, isOfTenants: boolean): void {
   if (tenant === null || isOfTenants || (scope !== 'operate' && scope !== 'admin')) return;
   throw new ApiError(

@@ -1,16 +1,16 @@
-/** The certificate that REST shows: read from files, checked before it is shown, watched for its end. */
+/** Loads and validates the REST server's TLS certificate, and checks its expiry. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { readSmallFile } from '../os/small-file.ts';
 
 export interface TlsFiles {
-  /** Certificate in PEM, followed by those that vouch for it. */
+  /** The PEM certificate, followed by its intermediate certificates. */
   readonly certFile: string;
-  /** Its private key in PEM, without a passphrase. */
+  /** The PEM private key, without a passphrase. */
   readonly keyFile: string;
 }
 
-/** A certificate and its key that belong together. */
+/** A certificate with its matching key. */
 export interface TlsPair {
   readonly secureContext: SecureContextOptions;
   readonly validFromMs: number;
@@ -28,10 +28,10 @@ export class TlsError extends Error {
   }
 }
 
-/** Older versions of TLS have known holes (RFC 8996). */
+/** Older TLS versions are deprecated as insecure (RFC 8996). */
 const MIN_VERSION = 'TLSv1.2';
 const DAY_MS = 86_400_000;
-/** What renews certificates by itself has done so long before. */
+/** Automatic renewal normally happens well before this, so a warning means that it has failed. */
 const WARNED_BEFORE_MS = 14 * DAY_MS;
 
 /** @throws TlsError */
@@ -51,7 +51,7 @@ export async function loadTls({ certFile, keyFile }: TlsFiles): Promise<TlsPair>
   if (!certificate.checkPrivateKey(privateKey))
     throw new TlsError('MISMATCH', `the key in ${keyFile} does not match the certificate in ${certFile}`);
   const secureContext: SecureContextOptions = { cert, key, minVersion: MIN_VERSION };
-  // What OpenSSL finds too weak, or out of order, it says here.
+  // OpenSSL rejects weak keys and malformed chains here.
   attempt(() => createSecureContext(secureContext), 'CERTIFICATE', `${certFile} cannot be used`);
   return {
     secureContext,
@@ -60,7 +60,7 @@ export async function loadTls({ certFile, keyFile }: TlsFiles): Promise<TlsPair>
   };
 }
 
-/** What is wrong with the time of a certificate, as a clause; null: nothing. */
+/** Describes a certificate that is expired, not yet valid or about to expire. Null otherwise. */
 export function certificateTrouble(
   { validFromMs, validToMs }: Pick<TlsPair, 'validFromMs' | 'validToMs'>,
   nowMs: number,

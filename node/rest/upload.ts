@@ -1,4 +1,4 @@
-/** Takes a task file from a multipart form and streams it to the backend; never holds more of it than a buffer. */
+/** Streams a task file from a multipart form to the backend, without buffering the whole file. */
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -22,7 +22,7 @@ import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
 import { reachOf } from './tenancy.ts';
 
-/** What a form may add to the file in boundaries, part headers and fields. */
+/** The allowance for boundaries, part headers and fields, in addition to the file. */
 const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
 
 const NO_FILE =
@@ -41,7 +41,7 @@ export const tooLarge = (limit: number): ApiError =>
     `the file is larger than ${limit} bytes, this node's limit: send a smaller file, or raise --max-upload-bytes (--max-file-bytes for /files)`,
   );
 
-/** A refusal of the backend that came before the whole file was read. */
+/** The backend refused the upload before the whole file was read. */
 class Refused extends Error {}
 
 export async function receiveUpload(
@@ -67,7 +67,7 @@ export async function receiveUpload(
       const fileName = checkFileName(part.filename);
       const content = new PassThrough();
       file = content;
-      // It may fail while nobody reads it.
+      // The stream may fail while it has no reader.
       content.on('error', () => {});
       creating = backend.createTask({
         fileName,
@@ -80,22 +80,22 @@ export async function receiveUpload(
       await Promise.race([refused, pump(part.file, content, maxUploadBytes)]);
     }
     if (file === null || creating === null) throw new ApiError('BAD_REQUEST', NO_FILE);
-    // Not before the whole form was read: what follows the file may still spoil it.
+    // End the file only after the whole form was read, because a later part may be invalid.
     file.end();
     return unwrap(await creating);
   } catch (error) {
-    // The backend gave up on the content before it answered, and the copying noticed first: its answer is the cause.
+    // If the backend destroyed the stream, the copy fails first, but the backend's answer is the real cause.
     const abandoned = file?.destroyed === true && !(error instanceof ApiError);
     file?.destroy(new Error('the upload was interrupted'));
     if ((error instanceof Refused || abandoned) && creating !== null) return unwrap(await creating);
-    // The backend fails too, as its content was destroyed; the client is told the cause.
+    // The backend also fails, because its stream was destroyed. Report the original error instead.
     creating?.catch(() => {});
     throw toFormError(error);
   }
 }
 
 const busboyOptions = (maxUploadBytes: number) => ({
-  // A path must be seen to be refused; by default it is cut off.
+  // Busboy strips paths from file names by default. Keep them, so that they can be rejected.
   preservePath: true,
   throwFileSizeLimit: false,
   limits: {
@@ -114,7 +114,7 @@ async function pump(
   content: PassThrough,
   limit: number,
 ): Promise<void> {
-  // Heard also while the backend is slow to take the last chunk.
+  // Notices a failure even while the copy is waiting for the backend to drain.
   const broken = new Promise<never>((_, reject) => {
     file.once('limit', () => reject(tooLarge(limit)));
     file.once('error', reject);
@@ -126,7 +126,7 @@ async function pump(
     }
   };
   await Promise.race([copy(), broken]);
-  // A small form is parsed in one go, before anyone could listen for the limit.
+  // A small form is parsed in one step, so `limit` may have been emitted before the listener was added.
   if (file.truncated) throw tooLarge(limit);
 }
 
@@ -209,7 +209,7 @@ function checkText(field: string, value: unknown, truncated: boolean, maxBytes: 
   throw new ApiError('BAD_REQUEST', `the form field "${field}" must be ${expected}`);
 }
 
-/** Browsers, and all that follow the standard of forms (HTML, "multipart/form-data encoding"), escape these alone. */
+/** These are the only escapes in a file name that the HTML standard defines ("multipart/form-data encoding"). */
 const unescaped = (name: string): string =>
   name.replaceAll('%22', '"').replaceAll(/%0D/gi, '\r').replaceAll(/%0A/gi, '\n');
 
@@ -244,7 +244,7 @@ function toFormError(error: unknown): unknown {
       'the form has too many fields; the allowed ones are "file", "name", "command", "entry", "environment", "secrets", "settings", "warm", "max_running", "memory_bytes" and "cpus"',
     );
   }
-  // Whatever else busboy says is about the form's syntax; the backend's own exceptions come by `creating`.
+  // Other busboy errors are syntax errors in the form. The backend's exceptions arrive through `creating`.
   const api = toApiError(error);
   if (api !== null || /multipart|boundary|terminated|header/i.test(error.message)) {
     return new ApiError('BAD_REQUEST', 'the multipart form is malformed or truncated; send it again');

@@ -1,6 +1,6 @@
 /**
- * Checks requests against their TypeBox schemas, at the same door as everything that comes over the wire. Stands in for
- * fastify's Ajv, which is then never loaded (about 10 MB and 60 ms at start).
+ * Validates requests against their TypeBox schemas, with the same validator as mesh messages. It replaces Fastify's
+ * Ajv, which is therefore never loaded (saving about 10 MB and 60 ms at startup).
  */
 
 import type { FastifySchemaCompiler } from 'fastify';
@@ -10,9 +10,7 @@ import { ApiError } from './errors.ts';
 import { stringify } from './raw-json.ts';
 import { type Described, toleratesUnknownKeys, unknownKeys } from './unknown-keys.ts';
 
-/**
- * Turns the strings of a query into the numbers and booleans that its schema asks for; leaves the rest to the check.
- */
+/** Converts query strings to the numbers and booleans that the schema expects. Other values are left unchanged. */
 function convertQuery(schema: Described, query: unknown): unknown {
   const converted: Record<string, unknown> = { ...(query as Record<string, unknown>) };
   for (const [key, property] of Object.entries(schema.properties ?? {})) {
@@ -39,7 +37,7 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
   const inQuery = httpPart === 'querystring';
   const where = inQuery ? 'query' : httpPart === 'params' ? 'path' : 'body';
   return (input: unknown) => {
-    // No body at all is told like an empty one: by the keys that are missing.
+    // Treat a missing body as an empty object, so that the error lists the missing keys.
     const value = inQuery
       ? convertQuery(schema as Described, input)
       : httpPart === 'body'
@@ -54,5 +52,5 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
   };
 };
 
-/** Answers are built and typed by the schemas' own files; checking them again at run time would only cost. */
+/** Responses are type-checked at compile time, so they are not validated again at run time. */
 export const serializerCompiler = () => stringify;

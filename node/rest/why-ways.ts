@@ -20,7 +20,7 @@ export function reportedChoice({
 const missesTarget = ({ expectedSlowdown, maxSlowdown }: RunChoice): boolean =>
   expectedSlowdown > maxSlowdown;
 
-/** A clause, which also tells what the run would have had alone; null: of a benchmark, which names its ways. */
+/** Explains the run's ways in one clause, including what it would have had alone. Null for a benchmark. */
 export function whyWays({ spec, assignment, result }: Run): string | null {
   const { sensitive, yields } = spec;
   const choice = assignment?.choice ?? spec.choice;
