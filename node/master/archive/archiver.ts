@@ -14,7 +14,7 @@ import type { ArchiveWriter, Edit } from './writer.ts';
 
 const PERIOD_MS = 1_000;
 const EXPIRY_PERIOD_MS = 10_000;
-/** Inline output in memory above which runs are archived, however few they are. */
+/** Runs are archived, however few they are, once their inline output takes more memory than this. */
 const MEMORY_BYTES = 16 * 1024 ** 2;
 /** While archiving fails, new runs are refused at this multiple of either memory limit. */
 const BACKLOG_FACTOR = 10;
@@ -109,7 +109,7 @@ export class Archiver {
       : { tenant, evict, store: evict };
   }
 
-  /** Plans from one view of the tables. They refuse an edit that has become stale, and the next period plans it again. */
+  /** Plans from one view of the state. The state machine rejects a stale edit, and the next period plans it again. */
   async #expire(): Promise<void> {
     const { tables, writer, clock, logger } = this.#deps;
     const segments = Map.groupBy(tables.archive.segments, ({ tenant }) => tenant);

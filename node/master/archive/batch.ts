@@ -8,7 +8,7 @@ import type { Tables } from '../../state/tables.ts';
 /** Bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;
 const MAX_CANDIDATES = 10 * MAX_SEGMENT_RUNS;
-/** Requests that were waiting for a run still find it in memory. */
+/** A finished run stays in memory this long, so that requests which were waiting for it still find it there. */
 const SETTLE_MS = 2_000;
 /** The worker of a cancelled run still reports the output so far. */
 const LATE_RESULT_MS = 60_000;

@@ -34,7 +34,7 @@ export function retentionOf(
 
 export interface ExpiryInput {
   readonly tenant: string;
-  /** Both oldest first. */
+  /** `segments` and `recent` are both ordered oldest first. */
   readonly segments: readonly Segment[];
   readonly recent: readonly Run[];
   readonly retention: Required<TenantRetention>;
@@ -49,7 +49,7 @@ export interface ExpiryInput {
 export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
   const { tenant, segments, recent, retention, isPending } = input;
   const cutoffMs = input.nowMs - retention.seconds * 1000;
-  /** The run or segment under consideration, together with everything newer. */
+  /** `runs` and `bytes` cover the run or segment under consideration and everything newer. */
   let runs = sumOf(segments, runCount) + recent.length;
   let bytes = sumOf(segments, (segment) => segment.retainedBytes) + sumOf(recent, retainedBytes);
   // The newest run stays even if it exceeds the byte limit by itself.

@@ -1,6 +1,6 @@
 /**
- * Changes the run archive, one operation at a time. It guarantees that the parents of every unfinished run, and of every
- * submission in progress, are in memory, so that scheduling and dispatch never wait for the disk.
+ * Changes the run archive, one operation at a time. It guarantees that the parents of every unfinished run, and of
+ * every submission in progress, are in memory, so that scheduling and dispatch never wait for the disk.
  */
 import { Readable } from 'node:stream';
 import type { WritableShelf } from '../../../protocols/blob/index.ts';

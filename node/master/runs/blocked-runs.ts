@@ -1,6 +1,6 @@
 /**
- * Runs that wait for something else than a place: for other runs to be over, for the time of their next attempt, or
- * because their nodes died with them. And runs of any kind that have to have their place by some time: whoever has waited in vain is ended.
+ * Tracks queued runs that cannot be placed yet: they wait for parent runs, for their retry time, for a build, or are
+ * suspected of crashing nodes. Also ends any queued run whose deadline has passed.
  */
 import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../protocols/schema/run.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -15,7 +15,7 @@ export interface BlockedRunsDependencies {
   readonly clock: Pick<Clock, 'nowMs'>;
   /** Any other reason for the run to wait; null if there is none. It is polled. */
   readonly holds: (run: Run) => string | null;
-  /** That nothing but a place is missing any more. */
+  /** Called when the run waits only for capacity. */
   readonly onReady: (run: Run) => void;
 }
 
@@ -24,12 +24,12 @@ interface Moment extends Heaped {
   readonly atMs: number;
 }
 
-/** By when it has to have its place. */
+/** The time by which the run must be placed. */
 const deadlineOf = ({
   spec: { startByMs = Number.POSITIVE_INFINITY, finishByMs = startByMs },
 }: Run): number => Math.min(startByMs, finishByMs);
 
-/** A run that is queued again has had an attempt, whose outcome is what its owner needs to know. */
+/** The error message for a missed deadline. For a requeued run, it includes the outcome of the last attempt. */
 function missedDeadline({ spec, attempts, earlierAttempts, error }: Run): string {
   if (attempts === 0) return 'it did not start before its deadline';
   const missed = `the deadline passed before attempt ${attempts + 1} could start`;
@@ -53,21 +53,21 @@ function missedDeadline({ spec, attempts, earlierAttempts, error }: Run): string
 
 export class BlockedRuns {
   readonly #deps: BlockedRunsDependencies;
-  /** At which to look at a run again. It may have its place, or be over, by then. */
+  /** When to check each run again. The run may have been placed or have finished by then. */
   readonly #moments = new Heap<Moment>((left, right) => left.atMs < right.atMs);
   readonly #deferred = new Map<string, Run>();
-  /** By the run that has to be over first. */
+  /** The ids of the waiting runs, by parent run. */
   readonly #after = new Map<string, Set<string>>();
-  /** The other way round: by who waits, the runs that aren't over yet. */
+  /** The ids of the unfinished parents, by waiting run. */
   readonly #before = new Map<string, Set<string>>();
-  /** Of `#deferred`, by tenant with its parts: each submission asks. */
+  /** The number of blocked runs by tenant, including sub-tenants. It is cached because every submission reads it. */
   readonly #counts = new Map<string, number>();
 
   constructor(dependencies: BlockedRunsDependencies) {
     this.#deps = dependencies;
   }
 
-  /** Whether a run that is queued isn't to be placed yet. */
+  /** Returns true, and tracks the run, if a queued run must not be placed yet. */
   take(run: Run): boolean {
     const { id } = run.spec;
     const [nowMs, deadline] = [this.#deps.clock.nowMs(), deadlineOf(run)];
@@ -79,14 +79,14 @@ export class BlockedRuns {
       this.#drop(id);
       return false;
     }
-    // It may just have been ended, and nobody would drop it again.
+    // The check above may have ended the run, and nothing would remove its entry afterwards.
     if (this.#deps.tables.run(id)?.state !== 'queued') return true;
     if (!this.#deferred.has(id)) this.#count(run, 1);
     this.#deferred.set(id, run);
     return true;
   }
 
-  /** Also tells those that waited for it. */
+  /** Forgets a finished run, and checks the runs that waited for it. */
   over(runId: string): void {
     this.#drop(runId);
     const waiting = this.#after.get(runId) ?? [];
@@ -100,7 +100,7 @@ export class BlockedRuns {
     }
   }
 
-  /** To be called from time to time. */
+  /** Handles the checks and deadlines that are due. Call it periodically. */
   look(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (let due = this.#moments.first; due && due.atMs <= nowMs; due = this.#moments.first) {
@@ -112,7 +112,7 @@ export class BlockedRuns {
     }
   }
 
-  /** What a run waits for, as a clause; null: for a place, or nothing. */
+  /** Why the run is blocked, as a clause; null if it is not. */
   whyOf(run: Run): string | null {
     const { spec, notBeforeMs = 0 } = run;
     if (!this.#deferred.has(spec.id)) return null;
@@ -123,7 +123,7 @@ export class BlockedRuns {
     return this.#deps.holds(run) ?? `run ${which} to finish first`;
   }
 
-  /** How many are of a tenant and its parts. */
+  /** The number of blocked runs of a tenant and its sub-tenants. */
   within(tenant: string): number {
     return this.#counts.get(tenant) ?? 0;
   }
@@ -150,11 +150,12 @@ export class BlockedRuns {
     if (run?.state === 'queued' && this.#deferred.has(runId) && !this.take(run)) this.#deps.onReady(run);
   }
 
-  /** If one of them can't succeed any more, this one ends. */
+  /** Whether a parent is unfinished. Also cancels the run, and returns true, if a required parent did not succeed. */
   #waitsForOthers(run: Run): boolean {
     const { after, id } = run.spec;
     if (after === undefined) return false;
-    // Feature level 1 can evict a parent. Its success counts only if this master saw it, or the run has started before.
+    // Feature level 1 can evict a parent. Its success then counts only if this master saw it, or if the run has
+    // started before.
     const unconfirmed =
       after.succeeded && run.attempts === 0 ? [...(this.#before.get(id) ?? runsBefore(after))] : [];
     const expired = unconfirmed.find((each) => this.#deps.tables.run(each) === undefined);

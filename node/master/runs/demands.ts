@@ -20,7 +20,7 @@ export interface DemandsDependencies {
   readonly pending: PendingPlacements;
   readonly limits: ConcurrencyLimits;
   readonly queue: RunQueue;
-  /** The domains that are kept for starving runs. */
+  /** The domains that are reserved for starving runs. */
   readonly kept: Kept;
   /** Places waiting runs. */
   readonly pump: () => void;
@@ -43,7 +43,7 @@ export class Demands {
     return this.#deps.queue.size > 0;
   }
 
-  /** Sets what is called before each placement of queued runs. It may place demands, but must not call `placeRuns`. */
+  /** Registers a hook that runs before queued runs are placed. It may place demands, but must not call `placeRuns`. */
   beforeRuns(claim: () => void): Cancel {
     this.#claim = claim;
     return () => {
@@ -60,7 +60,7 @@ export class Demands {
     this.#deps.pump();
   }
 
-  /** Keeps a tenant that was idle from having saved up its share. */
+  /** Marks a tenant as active, so that it gains no fair-share credit from the time it was idle. */
   arrive(tenant: string): void {
     this.#deps.shares.arrive(tenant);
   }
@@ -81,7 +81,7 @@ export class Demands {
     return this.#deps.shares.isOverQuota(tenantOf(owner));
   }
 
-  /** The way-time so far is now in the tenant's account, and must not count twice. */
+  /** Call it once the way-time so far is charged to the tenant's account, so that it does not count twice. */
   charged(demand: Demand): void {
     this.#deps.shares.restart(demand.id);
   }
@@ -123,14 +123,20 @@ export class Demands {
     );
   }
 
-  /** Whether queued runs may be waiting for a limit that the demand counts against. A run may need all of a tenant's ways. */
+  /**
+   * Whether queued runs may be waiting for a limit that the demand counts against. A run may need all of a tenant's
+   * ways.
+   */
   holdsUpRuns(demand: Demand): boolean {
     const { shares, limits, queue } = this.#deps;
     if (queue.size === 0 || queue.within(lineageOf(tenantOf(demand))[0] ?? '') === 0) return false;
     return (shares.obstacle({ ...demand, ways: MAX_WAYS }) ?? limits.obstacle(demand)) !== null;
   }
 
-  /** The domains that can run the demand, whatever is free there. Nodes that it should avoid count only if none is left. */
+  /**
+   * The domains that can run the demand, regardless of free capacity. Nodes that it should avoid are included only if
+   * no other is left.
+   */
   suitable(demand: Demand, domains: readonly DomainOffer[]): readonly DomainOffer[] {
     const { scheduler } = this.#deps;
     const preferred = domains.filter(scheduler.accepts(demand, ['static', 'soft']));
@@ -150,7 +156,7 @@ export class Demands {
     return step.placement;
   }
 
-  /** Why `place` finds nothing, as a clause. */
+  /** Why `place` finds no placement, as a clause. */
   whyNot(demand: Demand): string {
     return (
       this.#deps.shares.obstacle(demand) ??
@@ -166,8 +172,8 @@ export class Demands {
 
   /**
    * Counts a demand for fair share and the plugins, replacing its earlier reservation.
-   * @param state `pending` also holds its ways and CPU; `committed` leaves that to `tables.lent`
-   * @param runs what it counts for against the limits on runs
+   * @param state `pending` also holds its ways and CPU; with `committed`, the replicated state accounts for them
+   * @param runs how many runs it counts as against concurrency limits
    */
   reserve(demand: Demand, placement: Placement, state: 'pending' | 'committed', runs = 1): void {
     const { scheduler, shares, pending, changed } = this.#deps;

@@ -1,7 +1,6 @@
 /**
- * Brings assigned runs to their workers. A dispatch is fenced by (term, attempt) and may be repeated: the
- * worker takes the same one twice as one. A node that refused or could not be reached is left alone for a
- * while, so that the queue does not run against it.
+ * Sends assigned runs to their workers. A dispatch is fenced by (term, attempt) and is idempotent. A node that refuses
+ * a dispatch or is unreachable is put in backoff, so that queued runs do not use up their attempts on it.
  */
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
@@ -28,22 +27,22 @@ import { dispatchFields } from '../functions/function-call.ts';
 import type { Propose } from '../propose.ts';
 import type { CallCurve } from '../sizing/call-curve.ts';
 
-/** A worker may have to fetch the task's file before it answers. */
+/** A worker may have to fetch the task's file before it responds. */
 const DISPATCH_TIMEOUT_MS = 60_000;
 const SUSPECT_UNREACHABLE_MS = 5_000;
 const SUSPECT_REFUSED_MS = 500;
-/** A node that goes on failing is left alone for twice as long each time, up to this. */
+/** The backoff doubles with each consecutive failure, up to this limit. */
 const LONGEST_SUSPECT_MS = 30_000;
-/** Dispatches that a node may have before it has answered: one that takes runs and says nothing gets no more. */
+/** The limit on unacknowledged dispatches per node, so that an unresponsive node stops receiving runs. */
 const MAX_UNANSWERED = 64;
 
-/** Refusals that tell of the node alone, and don't count for the run: that it stops, or has less room than it said. */
+/** Refusals caused by the node alone: it is stopping, or has less capacity than it reported. They cost no attempt. */
 const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
 
-/** Which attempt of a run, and by whose order. */
+/** Identifies an attempt of a run and the term of the master that assigned it. */
 type Fence = Pick<Dispatch, 'attempt' | 'term'>;
 
-/** What is to be known of an attempt that came to nothing. */
+/** The flags that are recorded with an abandoned attempt. */
 type Marks = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
 
 export interface DispatcherDependencies {
@@ -51,16 +50,16 @@ export interface DispatcherDependencies {
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly propose: Propose;
   readonly vault: Pick<SecretService, 'open'>;
-  /** What a run is expected to take with 1, 2, … ways of a cache; null: it is lent no spare ones. */
+  /** The run's predicted slowdown with 1, 2, … ways of a cache; null if it should get no spare ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
-  /** Share of its time that a run waits for memory although it has the whole cache. */
+  /** The fraction of its time that a run stalls on memory even with the whole cache. */
   readonly waiting: (run: RunSpec, cache: CacheGeometry) => number;
   /** The curve for the cache class of a block's function. Absent or null: there is none. */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
-  /** Of this master: workers take no orders of an earlier one. */
+  /** This master's term. Workers reject requests from earlier terms. */
   readonly term: () => number;
   readonly call: Mesh['call'];
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -74,10 +73,12 @@ const failureOf = (answer: Awaited<ReturnType<Mesh['call']>>): string | null => 
   return answer.value.type === 'refused' ? answer.value.message : null;
 };
 
-/** Without a curve, a run is not confined to a smaller part of the cache than this: it shares all of it instead. */
+/**
+ * A run without a curve is never confined to less than this fraction of the cache. It shares the whole cache instead.
+ */
 const MIN_UNPROFILED_SHARE = 1 / 4;
 
-/** The ways that a best-effort run takes if there are enough. With fewer, it shares with the other best-effort runs. */
+/** The ways that a best-effort run gets if enough are free. Otherwise it shares with the other best-effort runs. */
 function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity | undefined): number {
   if (spec.choice !== null) return choice?.needed ?? leastWays(spec);
   return llc !== undefined && 1 / llc.cpus.length < MIN_UNPROFILED_SHARE ? llc.ways : spec.ways;
@@ -86,7 +87,7 @@ function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity |
 export class Dispatcher {
   readonly #deps: DispatcherDependencies;
   readonly #sent = new Map<string, { readonly attempt: number; acknowledged: boolean }>();
-  /** Until when (monotonic) a node is left alone, and how often in a row it has failed. */
+  /** The nodes in backoff: when it ends (monotonic time), and the number of consecutive failures. */
   readonly #suspects = new Map<NodeId, { readonly untilMs: number; readonly failures: number }>();
   readonly #unanswered = new Map<NodeId, number>();
 
@@ -104,7 +105,7 @@ export class Dispatcher {
     return MAX_UNANSWERED - (this.#unanswered.get(node) ?? 0);
   }
 
-  /** Whether this master has brought the run's current attempt to its worker: null when it never tried. */
+  /** Whether the worker has acknowledged the run's current attempt; null if this master never sent it. */
   acknowledged(run: Run): boolean | null {
     const sent = this.#sent.get(run.spec.id);
     return sent && sent.attempt === run.assignment?.attempt ? sent.acknowledged : null;
@@ -165,7 +166,7 @@ export class Dispatcher {
     const prepared = this.orderFor(spec, assignment);
     if (!prepared.ok) {
       const { code, message } = prepared.error;
-      // Not given up: reconciliation tries what was never sent again, and the key may have come by then.
+      // The key may arrive later, and reconciliation retries a dispatch that was never sent.
       if (code === 'NO_KEY') return this.#deps.logger.warn({ run: spec.id }, message);
       return code === 'INVALID' ? this.fail(run, message) : this.requeue(run, message);
     }
@@ -189,7 +190,7 @@ export class Dispatcher {
       this.#suspects.delete(assignment.node);
       return;
     }
-    // The worker knows a newer attempt, or it has finished this one: its report says more than we know.
+    // The worker has a newer attempt or has finished this one, so its report will settle the run.
     if (answer.ok && answer.value.type === 'refused' && answer.value.code === 'STALE') return;
     const why = !answer.ok
       ? `its node could not be reached (${answer.error.message})`
@@ -204,7 +205,7 @@ export class Dispatcher {
     await this.requeue(run, why, isOfNode ? { excused: true } : {});
   }
 
-  /** What is left of it, where it has to be finished before. */
+  /** The run's time limit, shortened to meet its finish deadline. */
   #timeLimitMs({ timeLimitMs, finishByMs = Number.POSITIVE_INFINITY }: RunSpec): number {
     return Math.max(1, Math.min(timeLimitMs, finishByMs - this.#deps.clock.nowMs()));
   }
@@ -216,7 +217,7 @@ export class Dispatcher {
     return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
   }
 
-  /** Measurements are made without a limit. */
+  /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */
   #forCache(
     spec: RunSpec,
     assignment: Assignment,
@@ -249,7 +250,7 @@ export class Dispatcher {
     };
   }
 
-  /** The run's own come before the task's of the same name. */
+  /** Decrypts the secrets. A run's secret overrides the task's secret of the same name. */
   #secrets(spec: RunSpec, task: Task): ReturnType<SecretService['open']> {
     const own = this.#deps.vault.open(`run ${spec.id}`, spec.secrets);
     if (!own.ok) return own;
@@ -259,7 +260,7 @@ export class Dispatcher {
     return shared.ok ? succeed([...shared.value, ...own.value]) : shared;
   }
 
-  /** Gives up the run's current attempt. */
+  /** Abandons the run's current attempt. */
   async requeue(run: Run, reason: string, marks: Marks = {}): Promise<void> {
     const { assignment, spec } = run;
     if (!assignment) return;
@@ -277,7 +278,7 @@ export class Dispatcher {
     });
   }
 
-  /** The run has failed, though its node tells nothing of it. */
+  /** Fails the run without a report from its node. */
   async fail(run: Run, error: string): Promise<void> {
     const { assignment, spec } = run;
     if (!assignment) return;
@@ -288,7 +289,7 @@ export class Dispatcher {
     await this.#deps.propose({ type: 'run-finish', runId: spec.id, attempt, term, ...end });
   }
 
-  /** Tells the worker to end an attempt. If this gets lost, reconciliation says it again. */
+  /** Tells the worker to stop an attempt. If the request is lost, reconciliation repeats it. */
   cancel(node: NodeId, runId: string, { attempt, term }: Fence): void {
     void this.#deps.call(node, { type: 'cancel', runId, attempt, term, masterTerm: this.#deps.term() });
   }
@@ -305,7 +306,7 @@ export class Dispatcher {
     }
   }
 
-  /** Those that fail together count as one. */
+  /** Starts a backoff. Failures during a backoff do not extend it, so concurrent failures count once. */
   #suspect(node: NodeId, forMs: number): void {
     const now = this.#deps.clock.monotonicMs();
     const known = this.#suspects.get(node);

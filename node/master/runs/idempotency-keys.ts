@@ -42,9 +42,9 @@ export async function resolveKey(
 }
 
 /**
- * The primary key keeps the format of stored runs, so that a retry still finds its run after an upgrade. That format can
- * collide across tenants: an operator may run any tenant's task by id, and an unhashed key may equal a hashed one. A
- * request whose primary key belongs to another tenant's run gets a fallback key.
+ * The primary key keeps the format of stored runs, so that a retry still finds its run after an upgrade. That format
+ * can collide across tenants: an operator may run any tenant's task by id, and an unhashed key may equal a hashed one.
+ * A request whose primary key belongs to another tenant's run gets a fallback key.
  */
 export function storedKey(
   tables: Pick<Tables, 'runWithKey'>,

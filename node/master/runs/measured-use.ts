@@ -1,7 +1,8 @@
 /**
- * What nodes have measured of handlers, for placing their durable runs. A run of a handler that mostly waits reserves its
- * measured CPU instead of a whole one. Runs in progress follow the latest measurement in both directions, so the first
- * runs of a burst make room for the queued ones. Nothing here is in the log: a new master starts from `Assignment.cpus`.
+ * The measured resource use of handlers, for placing their durable runs. A run of a handler that mostly waits reserves
+ * its measured CPU instead of a whole one. Runs in progress follow the latest measurement in both directions, so the
+ * first runs of a burst free capacity for the queued ones. Nothing here is in the log: a new master starts from
+ * `Assignment.cpus`.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
@@ -20,7 +21,7 @@ export const MIN_CPUS = 0.02;
 /** A handler with a larger share keeps its whole reservation. */
 const MAX_SHARE = 0.5;
 const ASSUMED_MEMORY_BYTES = 64 * 2 ** 20;
-/** The next burst may have other events, so it is measured again. */
+/** A measurement expires, because the next burst may have different events. */
 export const USE_LIFETIME_MS = 10_000;
 const CALL_LOAD_LIFETIME_MS = 2_000;
 
@@ -29,7 +30,7 @@ interface Estimate {
   readonly memoryBytes: number;
 }
 
-/** Runs in progress that count alike. `demand` is any of them. */
+/** Runs in progress with the same reservation. `demand` is any one of them. */
 interface Group {
   readonly demand: Demand;
   readonly placement: Placement;
@@ -112,7 +113,9 @@ export class MeasuredUse implements Measurements {
     return { runs, memoryBytes };
   }
 
-  /** By domain: the CPUs that runs in progress count for beyond their assignments. They are negative if it is less. */
+  /**
+   * By domain: the measured CPUs of the runs in progress minus their assigned CPUs. The difference may be negative.
+   */
   on(node: NodeId): ReadonlyMap<number, Lent> {
     const corrections = new Map<number, Lent>();
     for (const { demand, placement, count } of this.#groups.get(node)?.values() ?? []) {

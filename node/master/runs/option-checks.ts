@@ -32,7 +32,10 @@ const digestOf = (ids: readonly string[]): string =>
 export const afterDigestOf = ({ after }: RunOptions, featureLevel: number): Pick<RunSpec, 'afterDigest'> =>
   after?.others && supports(featureLevel, 'runOptions') ? { afterDigest: digestOf(after.others) } : {};
 
-/** Puts back the ids that a finished run dropped, if the request has the same ones. Without a digest, any ids match. */
+/**
+ * Restores the parent ids that a finished run dropped, if the request has the same ones. Without a digest, any ids
+ * match.
+ */
 function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): RunOptions {
   if (spec.after?.others?.length !== 0 || others === undefined) return spec;
   const isSame = spec.afterDigest === undefined || spec.afterDigest === digestOf(others);

@@ -1,4 +1,4 @@
-/** Program output on its way into the runs table: small ones inline, large ones as replicated files. */
+/** Prepares a program's output for the run record: small output inline, large output as a replicated blob. */
 
 import { Readable } from 'node:stream';
 import type { WritableShelf } from '../../../protocols/blob/index.ts';
@@ -24,7 +24,7 @@ function inline(bytes: Uint8Array, truncated: boolean): Output {
   }
 }
 
-/** Stores what is too large for the record at a majority first. */
+/** Output that is too large to inline is stored at a quorum before this resolves. */
 export async function storeOutput(
   captured: CapturedOutput,
   shelf: WritableShelf,

@@ -180,7 +180,10 @@ export class Pipeline {
     lane.reservation = reservation;
   }
 
-  /** How many such runs a lane may hold. Deadlines, preferences and speculation assume that a placed run starts at once. */
+  /**
+   * How many such runs a lane may hold. Runs with deadlines, preferences or speculation get no lane, because those
+   * options assume that a placed run starts at once.
+   */
   #depth({ spec, attempts }: Run): number {
     const expectedMs = this.#expectedMs.get(spec.taskId);
     if (expectedMs === undefined || attempts > 0 || spec.purpose !== 'run') return 0;

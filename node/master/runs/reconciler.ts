@@ -1,7 +1,7 @@
 /**
- * Keeps the runs table and the workers in agreement. The workers are asked what they hold; the table says what
- * they should. What is missing there is queued again, what is too much there is ended, what was never brought
- * (a new master after an old one) is brought. Every step is fenced, so that acting on a stale answer is harmless.
+ * Periodically compares the attempts that workers hold with the run table. It requeues attempts that a worker lacks,
+ * cancels attempts that it should not have, and sends those that an earlier master never dispatched. Every step is
+ * fenced, so acting on a stale response is harmless.
  */
 
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -15,10 +15,10 @@ import type { Tables } from '../../state/tables.ts';
 import type { Dispatcher } from './dispatcher.ts';
 
 const PERIOD_MS = 1_000;
-/** Of more members each is asked in its turn: a question costs the master some of its time. */
+/** Larger clusters are polled round-robin, to bound the master's load. */
 const ASKED_A_ROUND = 100;
 const CALL_TIMEOUT_MS = 3_000;
-/** A node that did not answer for this long has lost its runs. */
+/** The runs of a node that has been unresponsive for this long are considered lost. */
 export const NODE_LOST_MS = 10_000;
 
 export interface ReconcilerDependencies {
@@ -26,7 +26,7 @@ export interface ReconcilerDependencies {
   readonly board: Pick<CapacityBoard, 'get'>;
   readonly dispatcher: Dispatcher;
   readonly call: Mesh['call'];
-  /** Of this master: a worker tells an earlier one nothing. */
+  /** This master's term. Workers reject requests from earlier terms. */
   readonly term: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -34,10 +34,10 @@ export interface ReconcilerDependencies {
 
 export class Reconciler {
   readonly #deps: ReconcilerDependencies;
-  /** When (monotonic) a node with runs was first found silent. */
+  /** When each node with runs first failed to respond (monotonic time). */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #asking = new Set<NodeId>();
-  /** Which of the members comes next. */
+  /** The index of the next member to poll. */
   #turn = 0;
   #stop: Cancel | null = null;
 
@@ -47,7 +47,7 @@ export class Reconciler {
 
   start(): void {
     this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#round());
-    // What an earlier master has never brought shall not wait for its turn.
+    // Poll every member at once, so that runs which an earlier master never dispatched do not wait.
     this.#round(Number.POSITIVE_INFINITY);
   }
 
@@ -81,7 +81,7 @@ export class Reconciler {
         await this.#requeueAll(node, placed, 'its node was removed from the cluster');
         return;
       }
-      // Only what was acknowledged *before* the question can be missing from the answer.
+      // An attempt counts as missing only if it was acknowledged before this request was sent.
       const acknowledged = new Set(
         placed.filter((run) => this.#deps.dispatcher.acknowledged(run)).map(keyOf),
       );
@@ -111,10 +111,10 @@ export class Reconciler {
     const gone: Run[] = [];
     for (const run of placed.map((old) => this.#deps.tables.run(old.spec.id))) {
       if (!run || !isPlaced(run) || run.assignment?.node !== node || there.has(keyOf(run))) continue;
-      // Deposed meanwhile: the tables may be those of a later master, of whose runs the answer says nothing.
+      // After a loss of leadership, the state may contain a later master's runs, which the response does not cover.
       if (!this.#stop) return;
       const isOfEarlierMaster = this.#deps.dispatcher.acknowledged(run) === null;
-      // That one may not have brought it. Or it did, and the daemon died of it at once.
+      // The earlier master may never have sent it. If the node restarted since, the run may have crashed it.
       if (isOfEarlierMaster && run.state === 'assigned' && !isOfBefore(run))
         await this.#deps.dispatcher.send(run);
       else if (isOfEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);
@@ -147,7 +147,7 @@ export class Reconciler {
     );
   }
 
-  /** @param diedAtMs when their node died with them; null: it did not, or was about to be stopped */
+  /** @param diedAtMs when the node crashed; null if it did not, or if it was shutting down */
   async #requeueAll(
     node: NodeId,
     placed: readonly Run[],
@@ -171,7 +171,7 @@ export class Reconciler {
   }
 }
 
-/** What a worker answers. */
+/** A worker's list of the attempts that it holds. */
 type Held = Extract<ControlResponse, { type: 'held' }>;
 
 function keyOf(run: Run): string {

@@ -1,4 +1,4 @@
-/** Takes what workers report of their attempts, makes it durable, and answers only then. */
+/** Commits workers' reports of their attempts, and acknowledges a report only once it is durable. */
 
 import type { WritableShelf } from '../../../protocols/blob/index.ts';
 import type {
@@ -26,7 +26,7 @@ export interface ReportHandlerDependencies {
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly outputs: Pick<OutputIntake, 'take'>;
-  /** Whether a run that this node could not start may go to another. */
+  /** Whether a run that node `from` could not start may move to another node. */
   readonly mayMove: (run: Run, from: NodeId) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -39,12 +39,12 @@ const STALE: ControlResponse = {
 };
 const AGAIN: ControlResponse = { type: 'not-master', master: null };
 
-/** Files that a report can have: each stream is one if it is large. */
+/** A report stores at most one blob each for standard output and standard error. */
 const FILES_OF_A_REPORT = 2;
 /** A run stays in memory with all its attempts until it finishes, so less of their output is inline. */
 const RETRIED_INLINE_BYTES = 1024;
 
-/** What reports of one attempt have stored, while it isn't over. */
+/** The blobs that the reports of an unfinished attempt have stored. */
 interface Stored {
   readonly fence: Fence;
   readonly from: NodeId;
@@ -52,14 +52,14 @@ interface Stored {
 }
 
 /**
- * A worker is believed no further than its attempt goes. Before anything of a report is stored, and again before it is
- * proposed, it must be one that would apply: what is stored and then found stale stays on the disks for an hour, and
- * what is proposed stays in the log. For the same reason one report of a run is taken at a time, and a worker that
- * tells of ever other outputs, while none can be committed, is soon told to stop: an honest one repeats itself.
+ * A worker is trusted only about its own current attempt. A report is validated before its output is stored, and again
+ * before it is proposed, because stale blobs stay on disk for an hour and proposals stay in the log. For the same
+ * reason, only one report per run is handled at a time, and a worker that keeps reporting different outputs for one
+ * attempt is refused. A correct worker repeats the same report.
  */
 export class ReportHandler {
   readonly #deps: ReportHandlerDependencies;
-  /** Runs of which a start, or a report, is being taken. */
+  /** The runs whose start notice is being handled. `#reporting` is the same for final reports. */
   readonly #starting = new Set<string>();
   readonly #reporting = new Set<string>();
   readonly #stored = new Map<string, Stored>();
@@ -84,7 +84,7 @@ export class ReportHandler {
     return oneAtATime(this.#reporting, report.runId, () => this.#takeWithOutputs(from, report));
   }
 
-  /** Queues the run again at once; the attempt doesn't count. */
+  /** Requeues a run that a stopping node returned. The attempt does not count against the run. */
   async givenBack(from: NodeId, fence: Fence): Promise<ControlResponse> {
     const run = this.#runOf(from, fence);
     if (run === null || !isPlaced(run)) return STALE;
@@ -151,7 +151,7 @@ export class ReportHandler {
     }
     const atMs = Math.max(this.#deps.clock.nowMs(), placedAtMs, run.startedAtMs ?? 0);
     const { rivalOf } = run.spec;
-    // The success of a second attempt is that of the run.
+    // A successful speculative attempt finishes the original run.
     const whose =
       rivalOf !== undefined && state === 'succeeded' ? { runId: rivalOf.runId, rival: runId } : { runId };
     return this.#propose({
@@ -167,8 +167,8 @@ export class ReportHandler {
   }
 
   /**
-   * The run, if this is its current attempt and this node carries it out: of others nobody may tell. Or carried it out
-   * until it was cancelled, as long as nobody knows what it had done.
+   * Returns the run if the fence matches its current attempt and that attempt is assigned to `from`. A cancelled run
+   * also qualifies until its result has been reported.
    */
   #runOf(from: NodeId, { runId, attempt, term }: Fence): Run | null {
     const run = this.#deps.tables.run(runId);
@@ -189,7 +189,10 @@ export class ReportHandler {
     return files;
   }
 
-  /** Of attempts that are over. Each time when there are twice as many as were left: thousands may report at once. */
+  /**
+   * Drops the entries of finished attempts. It runs when the map has doubled, because thousands of runs may report at
+   * once.
+   */
   #sweep(): void {
     for (const [id, { from, fence }] of this.#stored)
       if (this.#runOf(from, fence) === null) this.#stored.delete(id);
@@ -212,13 +215,14 @@ export class ReportHandler {
 
 const placementOf = ({ spec, assignment }: Run): number => Math.max(spec.createdAtMs, assignment?.atMs ?? 0);
 
-/** Where the bounds contradict each other the earlier one holds. */
+/** Clamps a time. If the bounds conflict, `earliest` wins. */
 const between = (earliest: number, told: number, latest: number): number =>
   Math.max(earliest, Math.min(told, latest));
 
 /**
- * The moments of a run are told by three clocks, which may differ: of the masters that took it and its end, and of its
- * node. Those of its node are moved together to between the others, so that all are in order and durations stay.
+ * A run's timestamps come from up to three clocks: the master that placed it, its node, and the master that records
+ * its end. This shifts the node's timestamps together into the range of the other two, which keeps both their order
+ * and the durations.
  */
 function momentsOf(
   { preparedAtMs, startedAtMs, executionTimeNs }: RunResult,

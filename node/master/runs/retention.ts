@@ -9,7 +9,7 @@ import type { Propose } from '../propose.ts';
 const PERIOD_MS = 10_000;
 
 export interface RetentionOptions {
-  /** Null, like the other: as there is room. */
+  /** Null means the default: the built-in limit for `keepRuns`, and no limit for `keepRunsFor` (milliseconds). */
   readonly keepRuns: number | null;
   readonly keepRunsFor: number | null;
 }

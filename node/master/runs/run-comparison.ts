@@ -20,7 +20,7 @@ export function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
   });
 }
 
-/** What a request asks for that a run does not, as the request names it; null: nothing. */
+/** Returns the first request field that differs from the run, or null if none does. */
 export type Compare = (spec: RunSpec) => string | null;
 
 export const firstOf = (same: Readonly<Record<string, boolean>>): string | null =>
@@ -44,7 +44,7 @@ export function comparedInput(
     inputs: isDeepStrictEqual(stored, inputs),
     outputs: task === undefined || isDeepStrictEqual(spec.outputs ?? [], outputsOf(task, request)),
     secrets: hasSecrets(spec, secrets),
-    // A run without a prediction does not record the slowdown that it allowed, and a deleted task's default is unknown.
+    // A run without a prediction does not record its slowdown limit, and a deleted task's default is unknown.
     max_slowdown:
       spec.choice === null ||
       (task === undefined && request.maxSlowdown === null) ||

@@ -1,4 +1,4 @@
-/** Runs as clients ask for them: predicted, admitted, awaited. */
+/** Handles run requests: validates them, resolves idempotency keys, predicts the ways and admits the run. */
 
 import { parseAlias } from '../../../protocols/schema/alias.ts';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -52,14 +52,14 @@ export interface RunServiceDependencies {
 
 type SpecOf = Pick<RunSpec, 'idempotencyKey' | 'traceparent'> & { readonly timeLimitMs?: number | null };
 
-/** What it is given of the cache, and why. */
+/** A run's cache allocation and the reason for it. */
 interface Share {
   readonly mode: Mode;
   readonly ways: number;
   readonly choice: RunChoice | null;
-  /** As of `RunSpec`. */
+  /** See `RunSpec.sensitive`. */
   readonly sensitive: boolean;
-  /** The same. */
+  /** See `RunSpec.yields`. */
   readonly yields?: true;
 }
 
@@ -71,7 +71,7 @@ const share = (plan: WayPlan): Share => ({
   ...(plan.yields && { yields: true }),
 });
 
-/** How one run of a benchmark differs from any other. `ways` are reserved. */
+/** The fields in which a benchmark run differs from an ordinary run. Its `ways` are reserved. */
 export type MeasurePlan = Pick<RunSpec, 'ways' | 'measure' | 'pinnedTo' | 'timeLimitMs'> &
   Partial<Pick<RunSpec, 'idempotencyKey' | 'yields'>>;
 
@@ -84,7 +84,9 @@ export class RunService {
     this.#deps = dependencies;
   }
 
-  /** Null: nothing is known of the cache that the task needs, and so nothing is run unless it says that it shall be. */
+  /**
+   * Returns null, and runs nothing, if the task's cache needs are unknown and the request does not set `unmeasured`.
+   */
   async run(request: RunRequest): Promise<Answer<Run | null>> {
     const changed: Compare = (spec) =>
       firstOf({
@@ -95,7 +97,7 @@ export class RunService {
         ...comparedInput(spec, this.#deps.tables.task(spec.taskId), request),
         race: request.race === spec.race,
       });
-    // Before its task is looked for, which may have been deleted since.
+    // Resolve the key first, because the task may have been deleted since the original request.
     const { within = null } = request;
     const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
       namespace: within,
@@ -117,7 +119,7 @@ export class RunService {
     return await this.#admit({ ...spec, ...(request.race && { race: true }) }, task, request, changed);
   }
 
-  /** As `run`, but a function that was never benchmarked runs too, with an equal share of a domain. */
+  /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain. */
   submit(request: SubmitRequest): Promise<Answer<Run>> {
     return this.#submit(request, (admit) => admit());
   }
@@ -263,8 +265,8 @@ export class RunService {
   }
 
   /**
-   * Of two requests with one key that come together, both find no run before; the tables take one, and the other is
-   * told of it.
+   * Concurrent requests with the same idempotency key both get here. The state machine accepts the first, and the
+   * second receives that run.
    */
   async #admit(
     spec: RunSpec,
@@ -292,17 +294,17 @@ function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<
   return isQualified ? { qualifier: reference.slice(task.name.length + 1) } : {};
 }
 
-/** Of a tenant that may have fewer, no run is given more. */
+/** The tenant's quota of ways, including its parents' quotas. No run is sized larger. */
 const mostWays = ({ tenants }: Pick<Tables, 'tenants'>, tenant: string): number =>
   Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
 
-/** What a run doesn't say its task does. */
+/** The run's resource needs, with the task's as defaults. */
 function needsOf(task: Pick<Task, 'needs'>, own: Needs = {}): Pick<RunSpec, 'needs'> {
   const needs = { ...task.needs, ...own };
   return Object.keys(needs).length === 0 ? {} : { needs };
 }
 
-/** As far as whoever asks may see it. */
+/** Returns the task if the caller is allowed to see it. */
 export function taskOf(
   tables: Pick<Tables, 'task'>,
   { taskId, within = null }: Pick<ExecuteRequest, 'taskId' | 'within'>,

@@ -11,13 +11,12 @@ export interface RunTracesDependencies {
 }
 
 /**
- * Tells of runs what stands in the tables: the whole of one once it is over, how long it took to commit it, and how long
- * it waited for each of its places. The places of spans follow from the run, so one that began under another master is
- * told whole.
+ * Emits spans from the replicated state: one for a run's commit, one for each wait in the queue, and one for the whole
+ * run when it finishes. Span ids derive from the run, so a trace stays complete across a change of master.
  */
 export class RunTraces {
   readonly #deps: RunTracesDependencies;
-  /** Since when runs wait that had a place before. */
+  /** When each requeued run returned to the queue. */
   readonly #requeued = new Map<string, number>();
   #stop: Cancel | null = null;
 
@@ -41,7 +40,7 @@ export class RunTraces {
     switch (command.type) {
       case 'run-create': {
         const { spec } = command;
-        // Of a request that was repeated there is none by this id.
+        // A repeated request creates no run with this id.
         if (tables.run(spec.id) === undefined) return;
         this.#part(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
         return;
@@ -62,7 +61,7 @@ export class RunTraces {
         if (run === undefined) return;
         if (isTerminal(run)) {
           this.#whole(run);
-          // A second attempt that was still there has ended with it.
+          // An unfinished speculative attempt ends with the run.
           const rival = run.rival && run.rival.ended === undefined && tables.run(run.rival.runId);
           if (rival) this.#whole(rival);
         } else if (run.state === 'queued') this.#requeued.set(command.runId, command.atMs);

@@ -1,8 +1,7 @@
 /**
- * The queue and its placement. Runs are admitted with a place at once when one is free, else they wait in the
- * runs table; whatever frees ways, or brings new ones, pumps the queue. Ways are reserved from the moment of
- * the proposal, so that two requests in flight never get the same ones. The file is long because each step of a run comes
- * by here, and has to leave all that follows the runs alike.
+ * Admits runs and places queued ones. A new run is placed at once if capacity is free, and otherwise waits in the run
+ * table. Any event that frees or adds capacity triggers a placement pass. Capacity is reserved from the moment of the
+ * proposal, so that concurrent requests never get the same ways.
  */
 
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
@@ -52,19 +51,19 @@ import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
 import { USUAL_INTERPRETERS } from './submission.ts';
 
-/** The queue is looked at this often even if nothing seems to have changed: suspicions end by time. */
+/** The queue is checked this often even without an event, because backoffs and other conditions expire with time. */
 const PUMP_PERIOD_MS = 500;
 
 /** `awaitsWays` examines this many of the oldest candidates. */
 const EXAMINED_RUNS = 16;
 
-/** Why a run has no place yet. */
+/** Why a run has not been placed yet. */
 export interface Wait {
-  /** Runs of its tenant that come before it. */
+  /** The number of runs of the same tenant that are ahead of it. */
   readonly ahead: number;
-  /** A clause. */
+  /** The reason, as a clause. */
   readonly why: string;
-  /** Until its turn, if runs of its tenant go on starting as they did. Absent: nobody can say. */
+  /** The estimated wait at the tenant's recent start rate. Absent if there is no estimate. */
   readonly turnInMs?: number;
 }
 
@@ -76,7 +75,7 @@ export interface SchedulingLoopDependencies {
   readonly dispatcher: Dispatcher;
   readonly propose: Propose;
   readonly term: () => number;
-  /** What is known of a run on a cache; null: nothing. */
+  /** The predicted behavior of a run on a cache; null if there is no prediction. */
   readonly expected: NonNullable<ClusterView['expected']>;
   /** Why a run has to wait for its dependencies to be built; null if it does not. */
   readonly awaitsBuild?: (spec: RunSpec) => string | null;
@@ -105,11 +104,11 @@ export class SchedulingLoop {
   readonly #scheduler: Scheduler;
   readonly #pipeline: Pipeline;
   readonly #nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
-  /** Domains that run empty for somebody, as the last plan left them. */
+  /** The domains that the last plan reserved for starving runs, and that are draining. */
   readonly #kept = new Set<string>();
   /** The runs in the queue that need exclusive ways, oldest first. */
   readonly #exclusive = new Map<string, Run>();
-  /** Whether that plan would find the same now. */
+  /** True while nothing has changed since the last plan, so that planning again would have no effect. */
   #isSettled = false;
   #stops: Cancel[] = [];
   #pumpDue = false;
@@ -203,14 +202,14 @@ export class SchedulingLoop {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** The LLC domains of the members that are heard, with what is free. */
+  /** The LLC domains of the responsive members, with their free capacity. */
   domains(): readonly DomainOffer[] {
     return this.#offers.current().all;
   }
 
   /**
-   * Whether there is another node for a run that `from` could not start. A benchmark stays where it is, and what several
-   * nodes can't start isn't their fault.
+   * Whether another node can take a run that `from` could not start. A benchmark never moves. Neither does a run that
+   * several nodes could not start, because the run itself is then at fault.
    */
   mayMove(run: Run, from: NodeId): boolean {
     const { unfit = [], spec } = run;
@@ -218,12 +217,12 @@ export class SchedulingLoop {
     return this.#scheduler.hasOther(spec, new Set([from, ...unfit]));
   }
 
-  /** What must be mended on other nodes; null: nothing. */
+  /** A health warning about nodes that cannot start programs; null if there is none. */
   get trouble(): string | null {
     return this.#health.runtimes.trouble(this.#nameOf);
   }
 
-  /** What the runs of a tenant have, and how many wait, with those of its parts. */
+  /** The current usage and queue length of a tenant, including its sub-tenants. */
   has(tenant: string): Pick<TenantView, 'running' | 'ways' | 'queued' | 'wayMsToday'> {
     return { ...this.#shares.of(tenant), queued: this.#queuedWithin(tenant) };
   }
@@ -232,7 +231,7 @@ export class SchedulingLoop {
     return this.#waiting.within(tenant) + this.#deferred.within(tenant) + this.#pending.within(tenant);
   }
 
-  /** What a run waits for; null: for nothing. */
+  /** Why a run is waiting; null if it is not. */
   waitOf(run: Run): Wait | null {
     const { spec } = run;
     const other = this.#deferred.whyOf(run);
@@ -264,7 +263,7 @@ export class SchedulingLoop {
     return freeWaysOf(this.domains(), this.#deps.self);
   }
 
-  /** Runs that wait, also those that are still on their way into the tables. */
+  /** The number of queued runs, including those that are proposed but not yet committed. */
   queueLength(): number {
     return this.#deps.tables.queueLength + this.#pending.waiting;
   }
@@ -321,8 +320,8 @@ export class SchedulingLoop {
   }
 
   /**
-   * Places what waits and fits. Cheap when nothing waits, or nothing has changed. Large runs that starve are looked for
-   * from time to time, and while a domain is kept for one.
+   * Places the queued runs that fit. It is cheap if the queue is empty or nothing has changed. Starving large runs are
+   * considered only on the periodic pass, and while a domain is reserved for one.
    */
   pump(looksForStarving = this.#kept.size > 0): void {
     if (!this.#running || this.#isSettled) return;
@@ -351,7 +350,7 @@ export class SchedulingLoop {
     return dispatcher.isSuspect(node) ? 0 : dispatcher.credit(node) - this.#pending.lent.runsOn(node);
   }
 
-  /** Whoever waits comes before a new run; what is left, and isn't kept for them, it may have. */
+  /** Places a new run on the capacity that queued runs neither take nor have reserved. */
   #placeNow(candidate: Run): Assignment | null {
     this.pump();
     if ((this.#shares.obstacle(candidate.spec) ?? this.#limits.obstacle(candidate.spec)) !== null)
@@ -362,7 +361,7 @@ export class SchedulingLoop {
     return lane && this.#fenced(candidate, lane);
   }
 
-  /** Some things end by time alone: that a node was heard, that it is left alone, that runs may overtake another. */
+  /** Handles what expires with time: node heartbeats, backoffs, and the period in which runs may overtake another. */
   #lookAgain(): void {
     this.#offers.lookForSilent();
     this.measured.expire();
@@ -372,13 +371,15 @@ export class SchedulingLoop {
     this.pump(true);
   }
 
-  /** What the node has, or what is lent of it, is no longer as it was. */
+  /** Invalidates a node's offers after its capacity or its allocations have changed. */
   #touch(node: NodeId): void {
     this.#offers.touch(node);
     this.#isSettled = false;
   }
 
-  /** Who waits and who has ways, as the tables have it and what is on its way there. */
+  /**
+   * Brings the queue and the reservations in line with a run's committed state, unless a proposal for it is pending.
+   */
   #follow(run: Run): void {
     const { spec, assignment } = run;
     if (assignment !== null) this.#touch(assignment.node);
@@ -406,7 +407,7 @@ export class SchedulingLoop {
       ...(choice && { choice }),
       term: this.#deps.term(),
       attempt: run.attempts + 1,
-      // The run may be of a master whose clock is ahead.
+      // The run may have been created by a master whose clock is ahead.
       atMs: Math.max(this.#deps.clock.nowMs(), run.spec.createdAtMs),
     };
   }
@@ -468,12 +469,12 @@ export class SchedulingLoop {
     if (runId === null) return;
     const run = this.#deps.tables.run(runId);
     if (command.type === 'run-create' || command.type === 'run-assign') {
-      // From now on the tables count it.
+      // The replicated state accounts for the run from now on.
       this.#pending.delete(runId);
       if (run === undefined) return;
       this.#follow(run);
       if (run.assignment?.term === this.#deps.term()) void this.#deps.dispatcher.send(run);
-      // Who waited for another run may find room now.
+      // Runs behind this one may be placeable now.
       if (run.state === 'queued') this.#pumpSoon();
       return;
     }

@@ -1,7 +1,7 @@
 /**
- * Runs that take much longer than they should, for their node is sick or overrun. Those that were submitted with this wish
- * get a second attempt on another node (`state/races.ts` has what becomes of the two): a program may do something outside,
- * so none is carried out twice unasked. Who waits comes first: there is a second attempt only where a place is left.
+ * Speculative execution. A run that takes much longer than usual, as on a faulty or overloaded node, gets a second
+ * attempt on another node; `state/races.ts` decides between the two. Runs must opt in, because a program may have side
+ * effects. Queued runs come first: a speculative attempt uses only spare capacity.
  */
 
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
@@ -13,9 +13,9 @@ import type { SecretService } from '../access/secret-service.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 
 const PERIOD_MS = 1_000;
-/** Nobody is raced for less: what is short is over before a second attempt has begun. */
+/** The minimum elapsed time. A shorter run would finish before a speculative attempt could start. */
 const LEAST_MS = 5_000;
-/** Second attempts that are made together: where all are slow it isn't the fault of a node. */
+/** The limit on new speculative attempts per period. If all runs are slow, no single node is at fault. */
 const AT_ONCE = 8;
 
 export interface SpeculationDependencies {
@@ -88,7 +88,7 @@ export class Speculation {
     }
   }
 
-  /** Those that are the latest first. */
+  /** Returns the stragglers, slowest first relative to their usual duration. */
   #find(): readonly Straggler[] {
     const { tables, clock } = this.#deps;
     const nowMs = clock.nowMs();
@@ -96,7 +96,7 @@ export class Speculation {
       const { spec, assignment } = run;
       if (spec.race !== true || run.rival !== undefined || !isPlaced(run) || assignment === null) return [];
       const tookMs = nowMs - assignment.atMs;
-      // Its node may have died of it: one is enough at a time.
+      // A run that is suspected of crashing nodes must not run on two at once.
       if (tookMs < LEAST_MS || run.deaths !== undefined) return [];
       const seconds = usualSeconds(
         spec,
@@ -113,7 +113,7 @@ export class Speculation {
     const { vault, scheduler, clock, random, logger } = this.#deps;
     const { race: _race, retry: _retry, ...spec } = run.spec;
     const id = random.id();
-    // They are sealed for the one run that they are of.
+    // Secrets are bound to a run id, so they must be sealed again for the new one.
     const opened = vault.open(`run ${spec.id}`, spec.secrets);
     const sealed = opened.ok ? await vault.seal(`run ${id}`, opened.value) : opened;
     if (!sealed.ok || this.#stop === null || run.assignment === null) return;

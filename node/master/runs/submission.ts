@@ -1,4 +1,4 @@
-/** How a function is started and how large its input is, when the request doesn't say. Pure. */
+/** Infers a function's start command and input size when the request omits them. Pure. */
 import { extname } from 'node:path';
 import { shebangOf } from '../../runtimes/shebang.ts';
 
@@ -17,7 +17,7 @@ const INTERPRETERS: Readonly<Record<string, string>> = {
   '.r': 'Rscript',
 };
 
-/** Nodes tell which of these they lack. */
+/** Each node reports which of these interpreters it lacks. */
 export const USUAL_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
 
 /** The function name that an upload gets when it gives none: the file name without its extension. */
@@ -30,15 +30,15 @@ function interpreterOf(fileName: string): string | null {
   return INTERPRETERS[extname(fileName).toLowerCase()] ?? null;
 }
 
-/** As the kernel knows a compiled program. */
+/** The magic number of an ELF executable. */
 const ELF = [0x7f, 0x45, 0x4c, 0x46];
-/** What a command can say of a path without quotes. */
+/** Paths that need no quoting in a command. */
 const PLAIN_PATH = /^[\w.+/-]+$/;
 
 /**
- * By itself when it is a compiled program, else by its `#!` line, else by its extension. Null: nothing says.
- * @param path of the file that is started, in its working directory
- * @param head the first bytes of it
+ * Infers the command from an ELF header, then from a `#!` line, then from the extension. Null if none applies.
+ * @param path the file to start, relative to its working directory
+ * @param head the first bytes of the file
  */
 export function commandFor(path: string, head: Uint8Array): string | null {
   const isProgram = ELF.every((byte, at) => head[at] === byte);
@@ -48,10 +48,12 @@ export function commandFor(path: string, head: Uint8Array): string | null {
 
 const SHELLS: ReadonlySet<string> = new Set(['sh', 'bash', 'dash', 'ksh', 'zsh']);
 
-/** With `-c` a shell is told what to do, and the file is data. */
+/** With `-c`, the shell runs its argument, and the file is only data. */
 const TOLD = /\s-\w*c(\s|$)/;
 
-/** Why a script can't be read by what starts it, though it looks well in an editor; null: nothing is wrong with it. */
+/**
+ * Reports an encoding or line ending that is invisible in an editor but breaks the interpreter; null if there is none.
+ */
 export function flawOf(fileName: string, head: Uint8Array, command: string | null): string | null {
   const text = Buffer.from(head).toString('latin1');
   const save = `save ${fileName} as UTF-8 without a byte order mark, with Unix line endings (LF)`;
@@ -70,8 +72,8 @@ export function flawOf(fileName: string, head: Uint8Array, command: string | nul
 }
 
 /**
- * `input_size` of the parameters, which are JSON, else their length in bytes; 0 without parameters. Null when there is an
- * `input_size` that is no size: guessing another one would run something that nobody asked for.
+ * The `input_size` field of the JSON parameters, or else their length in bytes; 0 without parameters. Returns null for
+ * an invalid `input_size`, because a guessed size would run something that the caller did not request.
  */
 export function inputSizeOf(json: string | null): number | null {
   if (json === null) return 0;
