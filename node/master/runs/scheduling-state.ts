@@ -1,0 +1,203 @@
+import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Consensus, NodeId } from '../../consensus/types.ts';
+import type { Clock, Logger, Random } from '../../lib/ports.ts';
+import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import { OfferCache } from '../../scheduler/capacity/offer-cache.ts';
+import { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
+import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
+import { PoisonRunDetector } from '../../scheduler/filters/poison-runs.ts';
+import { NodeHealth } from '../../scheduler/node-health.ts';
+import { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits.ts';
+import { FairShare } from '../../scheduler/queue/fair-share.ts';
+import { RunQueue } from '../../scheduler/queue/run-queue.ts';
+import { Scheduler, type SchedulerOptions } from '../../scheduler/scheduler.ts';
+import type { ClusterView } from '../../scheduler/types.ts';
+import type { Placement } from '../../state/lent-ways.ts';
+import type { Tables } from '../../state/tables.ts';
+import type { ApplyResult } from '../../state/types.ts';
+import type { Propose } from '../propose.ts';
+import { BlockedRuns } from './blocked-runs.ts';
+import { Demands } from './demands.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import { MeasuredUse } from './measured-use.ts';
+import { Pipeline } from './pipeline.ts';
+import { USUAL_INTERPRETERS } from './submission.ts';
+
+export interface SchedulingStateDependencies {
+  readonly self: NodeId;
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
+  readonly tables: Tables;
+  readonly board: CapacityBoard;
+  readonly dispatcher: Dispatcher;
+  readonly propose: Propose;
+  /** The predicted behavior of a run on a cache; null if there is no prediction. */
+  readonly expected: NonNullable<ClusterView['expected']>;
+  /** Why a run has to wait for its dependencies to be built; null if it does not. */
+  readonly awaitsBuild?: (spec: RunSpec) => string | null;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+interface PlacementTriggers {
+  /** Places queued runs now. */
+  readonly pump: () => void;
+  /** Places queued runs in the next turn of the event loop. */
+  readonly pumpSoon: () => void;
+}
+
+export class SchedulingState {
+  readonly demands: Demands;
+  readonly measured: MeasuredUse;
+  readonly #deps: SchedulingStateDependencies;
+  readonly pending = new PendingPlacements();
+  readonly health: NodeHealth;
+  readonly poison: PoisonRunDetector;
+  readonly shares: FairShare;
+  readonly limits: ConcurrencyLimits;
+  readonly queue: RunQueue;
+  readonly blocked: BlockedRuns;
+  readonly offers: OfferCache;
+  readonly scheduler: Scheduler;
+  readonly pipeline: Pipeline;
+  readonly nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
+  /** The domains that the last plan reserved for starving runs, and that are draining. */
+  readonly reservedDomains = new Set<string>();
+  /** The runs in the queue that need exclusive ways, oldest first. */
+  readonly exclusive = new Map<string, Run>();
+  /** True while nothing has changed since the last plan, so that planning again would have no effect. */
+  isSettled = false;
+
+  constructor(
+    options: SchedulerOptions,
+    dependencies: SchedulingStateDependencies,
+    triggers: PlacementTriggers,
+  ) {
+    this.#deps = dependencies;
+    this.health = new NodeHealth(USUAL_INTERPRETERS, dependencies);
+    this.shares = new FairShare({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
+    this.limits = new ConcurrencyLimits(dependencies);
+    this.queue = new RunQueue(this.shares, this.limits);
+    const poison = new PoisonRunDetector({
+      ...dependencies,
+      fitsOther: (demand, than) => this.scheduler.fitsOther(demand, than),
+      hasOther: (run, than) => this.scheduler.feasible(demandOf(run), than) !== null,
+    });
+    this.poison = poison;
+    const holds = (run: Run): string | null =>
+      poison.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
+    this.blocked = new BlockedRuns({ ...dependencies, holds, onReady: (run) => this.track(run) });
+    const measured = new MeasuredUse({
+      ...dependencies,
+      changed: (nodes) => {
+        for (const node of nodes) this.invalidate(node);
+        this.isSettled = false;
+        triggers.pumpSoon();
+      },
+    });
+    this.measured = measured;
+    this.offers = new OfferCache({ ...dependencies, pending: this.pending.lent, measured });
+    const { tables, board, clock, expected } = dependencies;
+    this.scheduler = new Scheduler(options, {
+      clock,
+      expected,
+      measurements: measured,
+      health: this.health,
+      poison,
+      nameOf: this.nameOf,
+      offers: () => this.offers.current(),
+      node: (id) => board.get(id)?.notice,
+      profiles: (taskId) => tables.profiles(taskId),
+      tenantWays: (demand) => this.shares.wayRoom(tenantOf(demand)),
+      credit: (node) => this.#creditOf(node),
+    });
+    this.demands = new Demands({
+      scheduler: this.scheduler,
+      shares: this.shares,
+      pending: this.pending,
+      limits: this.limits,
+      queue: this.queue,
+      kept: this.reservedDomains,
+      pump: triggers.pump,
+      changed: (node) => {
+        this.invalidate(node);
+        triggers.pumpSoon();
+      },
+    });
+    this.pipeline = new Pipeline({
+      ...dependencies,
+      scheduler: this.scheduler,
+      demands: this.demands,
+      measured,
+      kept: this.reservedDomains,
+    });
+  }
+
+  /** The number of queued runs, including those that are proposed but not yet committed. */
+  queueLength(): number {
+    return this.#deps.tables.queueLength + this.pending.waiting;
+  }
+
+  /** Like `queueLength`, for a tenant and its sub-tenants. */
+  queuedWithin(tenant: string): number {
+    return this.queue.within(tenant) + this.blocked.within(tenant) + this.pending.within(tenant);
+  }
+
+  /** Invalidates a node's offers after its capacity or its allocations have changed. */
+  invalidate(node: NodeId): void {
+    this.offers.touch(node);
+    this.isSettled = false;
+  }
+
+  /**
+   * Brings the queue and the reservations in line with a run's committed state, unless a proposal for it is pending.
+   */
+  track(run: Run): void {
+    const { spec, assignment } = run;
+    if (assignment !== null) this.invalidate(assignment.node);
+    if (isTerminal(run)) this.queue.forget(spec.id);
+    else this.queue.see(run);
+    if (this.pending.has(spec.id)) return;
+    if (isPlaced(run) && assignment !== null) {
+      this.hold(spec, assignment, true);
+      this.poison.place(run, assignment.node);
+    } else this.release(spec.id);
+    const isWaiting = run.state === 'queued' && !this.blocked.take(run);
+    if (isWaiting) this.queue.put(run);
+    else this.queue.leave(spec.id);
+    if (isWaiting && !isBestEffort(spec)) this.exclusive.set(spec.id, run);
+    else this.exclusive.delete(spec.id);
+    this.isSettled = false;
+  }
+
+  /** Counts a placed run against its node, its tenant and its function. */
+  hold(spec: Demand, placement: Placement, isCommitted: boolean): void {
+    if (this.pipeline.hold(spec, placement, isCommitted)) return;
+    this.measured.hold(spec, placement);
+    this.shares.hold(spec, placement.ways);
+    this.scheduler.reserve(spec, placement);
+    this.limits.hold(spec);
+  }
+
+  release(runId: string): void {
+    this.pipeline.release(runId);
+    this.measured.release(runId);
+    this.shares.release(runId);
+    this.scheduler.unreserve(runId);
+    this.limits.release(runId);
+  }
+
+  /** Drops what is still remembered about a finished run. */
+  forget(runId: string): void {
+    this.#deps.dispatcher.forget(runId);
+    this.exclusive.delete(runId);
+    this.blocked.over(runId);
+    this.poison.forget(runId);
+  }
+
+  #creditOf(node: NodeId): number {
+    const { dispatcher } = this.#deps;
+    return dispatcher.isSuspect(node) ? 0 : dispatcher.credit(node) - this.pending.lent.runsOn(node);
+  }
+}
