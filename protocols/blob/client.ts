@@ -19,7 +19,7 @@ export interface BlobClientDependencies {
   readonly timers: Timers;
 }
 
-/** Ok once the blob is on the peer's disk. @throws WireError */
+/** Succeeds once the blob is on the peer's disk. @throws WireError */
 export async function pushBlob(
   stream: Stream,
   sha256: string,
@@ -37,7 +37,7 @@ export async function pushBlob(
       const reply = await readMessage(reader, BlobReply, MAX_FRAME_BYTES);
       if (reply.type === 'stored') return { ok: true };
       if (reply.type === 'failure') return failed(reply);
-      // A peer whose disk is full says so before it has taken everything.
+      // Read while sending: a peer with a full disk reports the failure before it has received everything.
       const ending = readMessage(reader, BlobReply, MAX_FRAME_BYTES);
       const sending = sendBytes(stream, size, content, idle);
       sending.catch(() => {});
@@ -52,7 +52,7 @@ export async function pushBlob(
   }
 }
 
-/** Ok once the blob, which has no more than `maxBytes`, is on our shelf. @throws WireError */
+/** Succeeds once the blob is in the local store. A blob above `maxBytes` is refused. @throws WireError */
 export function fetchBlob(
   stream: Stream,
   { sha256, maxBytes }: { readonly sha256: string; readonly maxBytes: number },

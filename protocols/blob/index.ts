@@ -1,11 +1,11 @@
 /**
- * Moves one blob, named by the SHA-256 of its bytes, over a stream of its own.
+ * Transfers one blob, identified by its SHA-256, over a dedicated stream.
  *
- *     push:   Push ->  <- Proceed   bytes ->  <- Stored | Failure     (Stored at once when it is there)
+ *     push:   Push ->  <- Proceed   bytes ->  <- Stored | Failure     (Stored at once if the receiver has it)
  *     fetch:  Fetch -> <- Proceed { size }, bytes | Failure
  *
- * A push announces what it would bring: no byte of it is taken before the receiver's `PushGate` has agreed.
- * `Stored` is said only when the receiver's shelf has the blob durably on disk.
+ * A push announces the hash and size first, and the receiver reads no content until its `PushGate` has agreed. The
+ * receiver sends `Stored` only once the blob is durable on its disk.
  */
 import type { Readable } from 'node:stream';
 import type { BlobReply } from '../schema/messages.ts';
@@ -13,17 +13,17 @@ import type { Outcome } from '../schema/outcome.ts';
 
 export const BLOB_PROTOCOL = '/fsched/blob/1.0.0';
 export const MAX_FRAME_BYTES = 4096;
-/** A transfer (or the sync to disk at its end) that stands still for so long is given up. */
+/** A transfer, including the final sync to disk, is aborted if it makes no progress for this long. */
 export const IDLE_LIMIT_MS = 30_000;
-/** As good as standing still: less than this within the limit, while there is more to come. */
+/** An unfinished transfer that moves fewer bytes than this within the idle limit counts as stalled. */
 export const LEAST_PROGRESS_BYTES = 4 * 1024 ** 2;
 
-/** Where blobs come from and go to on a node. */
+/** The part of a node's blob store that transfers use. */
 export interface BlobShelf {
   has(sha256: string): Promise<boolean>;
-  /** Null when it isn't here. */
+  /** Returns null if the blob is not stored here. */
   open(sha256: string): Promise<{ readonly size: number; readonly content: Readable } | null>;
-  /** Stores and syncs to disk, or fails without a trace when the bytes don't hash to `sha256` or aren't `size` long. */
+  /** Stores the blob and syncs it to disk. Stores nothing if the content does not match `sha256` and `size`. */
   put(
     sha256: string,
     size: number,
@@ -31,18 +31,19 @@ export interface BlobShelf {
   ): Promise<Outcome<void, { readonly code: 'MISMATCH' | 'DISK'; readonly message: string }>>;
 }
 
-/** Decides who may push what. */
+/** Decides which pushes this node accepts. */
 export interface PushGate {
-  /** Null: it may; then `settle` must be called once, with whether the blob is on the shelf now. */
+  /** Returns null to accept the push. The caller must then call `settle` once, with whether the blob is now stored. */
   refuse(from: string, sha256: string, size: number): Promise<BlobFailure | null>;
   settle(sha256: string, stored: boolean): void;
 }
 
-/** Where this node's own new blobs go to. */
+/** A store for the blobs that this node creates. */
 export interface WritableShelf extends Pick<BlobShelf, 'open'> {
   /**
-   * Stores bytes whose hash isn't known yet. `mayUseReserve`: of the disk of this node, as for what a run has put out,
-   * which must go somewhere. Beyond the limit `content` is closed (a Readable is destroyed).
+   * Stores content whose hash is not known yet. If it exceeds the limit, `content` is closed (a Readable is
+   * destroyed). `mayUseReserve` allows use of the node's disk reserve, for data such as a run's output that has
+   * nowhere else to go.
    */
   ingest(
     content: AsyncIterable<Uint8Array>,
@@ -51,18 +52,18 @@ export interface WritableShelf extends Pick<BlobShelf, 'open'> {
   ): Promise<Outcome<{ readonly sha256: string; readonly size: number }, IngestFailure>>;
 }
 
-/** Of the node itself, where each blob is a file. */
+/** The node's local store, in which each blob is a file. */
 export interface FileShelf extends WritableShelf {
-  /** Null: that is no hash. */
+  /** Returns null if `sha256` is not a valid hash. */
   path(sha256: string): string | null;
 }
 
-/** `INTERRUPTED`: whoever sent the bytes stopped half-way. */
+/** `INTERRUPTED` means that the sender stopped before the end of the content. */
 export interface IngestFailure {
   readonly code: 'TOO_LARGE' | 'DISK' | 'INTERRUPTED';
   readonly message: string;
 }
 
-/** Why a transfer came to nothing although the two ends understood each other. */
+/** Why a transfer failed without a protocol error. */
 export type BlobFailure = Omit<Extract<BlobReply, { readonly type: 'failure' }>, 'type'>;
 export type BlobOutcome = { readonly ok: true } | { readonly ok: false; readonly error: BlobFailure };

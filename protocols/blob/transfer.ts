@@ -21,7 +21,7 @@ export async function sendBytes(
   if (sent !== size) throw new WireError('TRUNCATED', `the blob has ${sent} bytes instead of ${size}`);
 }
 
-/** Puts the next `size` bytes on the shelf, which checks them. */
+/** Writes the next `size` bytes to the store, which verifies their hash. */
 export function receiveBytes(
   reader: StreamReader,
   shelf: BlobShelf,

@@ -11,7 +11,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Calls over one stream, one after the other. */
+/** Makes sequential calls over one stream. */
 export class ControlCaller {
   readonly #stream: Stream;
   readonly #reader: StreamReader;
@@ -23,12 +23,12 @@ export class ControlCaller {
     this.#timers = dependencies.timers;
   }
 
-  /** False once it broke, or the peer ended it: older versions do so after each answer. */
+  /** False once the stream has failed or the peer has closed it. Older versions close it after each response. */
   get isOpen(): boolean {
     return this.#stream.status === 'open' && this.#stream.remoteWriteStatus === 'writable';
   }
 
-  /** @throws WireError, TRUNCATED when the peer has ended the stream without looking at the request */
+  /** @throws WireError, with the code TRUNCATED if the peer closed the stream without reading the request */
   call(
     request: ControlRequest,
     { timeoutMs = CALL_LIMIT_MS, signal }: CallOptions,

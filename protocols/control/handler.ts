@@ -7,12 +7,12 @@ import { StreamReader } from '../wire/reader.ts';
 import { finishWriting } from '../wire/writer.ts';
 import { MAX_FRAME_BYTES, SERVE_LIMIT_MS } from './index.ts';
 
-/** Serves calls, one after the other, until the caller ends the stream. @throws WireError, or what `onRequest` threw */
+/** Serves calls sequentially until the caller closes the stream. @throws WireError, or the error of `onRequest` */
 export async function serveControl(
   stream: Stream,
   dependencies: {
     readonly timers: Timers;
-    /** Of the caller, for all its calls. */
+    /** The calling peer's budget, shared by all of its calls. */
     readonly budget?: ByteBudget;
     readonly onRequest: (request: ControlRequest) => Promise<ControlResponse>;
   },

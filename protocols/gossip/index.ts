@@ -1,7 +1,7 @@
 /**
- * Gossip: `CapacityNotice` and `ClusterDigest`, which are always being replaced. Each is signed by its author
- * (gossipsub's StrictSign) and is heeded only when the author is a member and speaks for itself; a hint, never a
- * decision.
+ * Gossip of `CapacityNotice` and `ClusterDigest`. Each message replaces the previous one and is only a hint. It is
+ * signed by its author (gossipsub's StrictSign), and is accepted only if the author is a member and is the node that
+ * the message describes.
  *
  * Keep the messages small and coalesced: gossipsub sends without back-pressure.
  */
@@ -11,7 +11,7 @@ import type { Value } from '../schema/fields.ts';
 import { decode } from '../wire/codec.ts';
 import { WireError } from '../wire/error.ts';
 
-/** Longest message that is sent or heeded: 1,024 runs need some 120 KiB. */
+/** The largest message that is sent or accepted. A notice with 1,024 runs takes about 120 KiB. */
 export const MAX_MESSAGE_BYTES = 512 * 1024;
 
 export const capacityTopic = (clusterId: string): string => `fsched/1/${clusterId}/capacity`;
@@ -19,12 +19,12 @@ export const digestTopic = (clusterId: string): string => `fsched/1/${clusterId}
 
 export type GossipVerdict<T> =
   | { readonly verdict: 'accept'; readonly message: T }
-  /** Neither heeded nor passed on, and nobody is blamed: members learn of each other at different times. */
+  /** Dropped without penalizing the sender, because members learn about a new member at different times. */
   | { readonly verdict: 'ignore' }
-  /** Malformed, or its author speaks for somebody else. */
+  /** The message is malformed, or describes a node other than its author. */
   | { readonly verdict: 'reject'; readonly reason: string };
 
-/** Whether to heed a message whose signature names `author`. */
+/** Validates a message that `author` has signed. */
 type Judge<T> = (author: string, bytes: Uint8Array, isMember: (id: string) => boolean) => GossipVerdict<T>;
 
 export const judgeNotice: Judge<CapacityNotice> = judgeBy(CapacityNotice, ({ node }) => node);

@@ -5,8 +5,8 @@ import { StreamReader } from '../wire/reader.ts';
 import { finishWriting, writable, write } from '../wire/writer.ts';
 
 /**
- * A libp2p stream as a node Duplex: back-pressure both ways, each direction ends by itself, destroying one
- * end resets the other.
+ * Wraps a libp2p stream in a Node Duplex with back-pressure in both directions. Each direction closes independently,
+ * and destroying one end resets the other.
  */
 export class StreamDuplex extends Duplex {
   readonly #stream: Stream;
@@ -18,8 +18,8 @@ export class StreamDuplex extends Duplex {
     super({ allowHalfOpen: true });
     this.#stream = stream;
     this.#reader = new StreamReader(stream);
-    // The connection may die before whoever gets this has had its turn to listen: that must not end the
-    // process. Every listener is still told, and `errored` keeps it.
+    // The connection may fail before the owner has attached an error listener, which must not crash the process. Other
+    // listeners still get the error, and `errored` retains it.
     this.on('error', () => {});
     stream.addEventListener('close', (event) => {
       if (event.error !== undefined) this.destroy(asWireError(event.error));

@@ -1,5 +1,5 @@
 /**
- * A raw byte stream between members that speaks HTTP: REST requests that another node must answer. What
- * HTTP says isn't looked into; a stream closes one way at a time, as TCP does.
+ * A raw byte stream between members that carries HTTP, for REST requests that another node must serve. This layer does
+ * not parse the HTTP. As in TCP, each direction closes independently.
  */
 export const HTTP_PROTOCOL = '/fsched/http/1.0.0';

@@ -9,16 +9,15 @@ import { finishWriting } from '../wire/writer.ts';
 import { INSPECT_LIMIT_MS, INSPECT_PURPOSE, MAX_FRAME_BYTES, MAX_REQUEST_BYTES } from './index.ts';
 
 export interface InspectClientOptions {
-  /** Null: this end is a member and need prove nothing. */
+  /** Null if this node is a member, which needs no proof. */
   readonly credential: Credential | null;
   readonly self: string;
   readonly peer: string;
 }
 
 /**
- * Asks over a new stream for the peer's view, and closes it. An `Inspection`, if the peer is of this version; whatever
- * it is, it is for people.
- * @throws WireError
+ * Requests the peer's view over a new stream, and closes the stream. The view is only displayed, so it is not
+ * validated; it is an `Inspection` if the peer runs this version. @throws WireError
  */
 export async function requestInspection(
   stream: Stream,

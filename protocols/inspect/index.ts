@@ -1,8 +1,8 @@
 /**
- * A node's own view of itself, an `Inspection`. A member asks and gets it; anyone else (the CLI) first proves that it
- * holds a join token, or has the key of a member or of this node itself (../proof).
+ * Returns a node's own view of itself, an `Inspection`. Members need no proof. Any other caller, such as the CLI,
+ * first proves that it has a join token, or the key of a member or of this node (see ../proof).
  *
- *     InspectRequest -> ; [proof, by strangers] ; <- Inspection
+ *     InspectRequest -> ; [proof, for non-members] ; <- Inspection
  */
 export const INSPECT_PROTOCOL = '/fsched/inspect/2.0.0';
 export const INSPECT_PURPOSE = 'inspect';

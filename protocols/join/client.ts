@@ -11,9 +11,9 @@ import { finishWriting } from '../wire/writer.ts';
 import { ANSWER_LIMIT_MS, MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf } from './index.ts';
 
 export interface JoinClientOptions {
-  /** What this end joins by; null: it has nothing, and can only invite. */
+  /** The credential for joining. If it is null, this node can only invite. */
   readonly credential: Credential | null;
-  /** By which it knows the tokens of whom it invites. */
+  /** Looks up the token of an invited node. */
   readonly lookUp: LookUp;
   /** Peer ids of the two ends of the stream. */
   readonly self: string;
@@ -22,14 +22,11 @@ export interface JoinClientOptions {
 
 export interface JoinAnswer {
   readonly response: JoinResponse;
-  /** The token that the answerer proved; null: the dialler proved one. */
+  /** The token that the responder proved for an invitation. Null if the dialler proved its own. */
   readonly tokenId: TokenId | null;
 }
 
-/**
- * Proves over a new stream what the request takes, asks, and closes it.
- * @throws WireError
- */
+/** Authenticates over a new stream, sends the request, reads the response and closes the stream. @throws WireError */
 export async function requestJoin(
   stream: Stream,
   request: JoinRequest,

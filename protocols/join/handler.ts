@@ -12,7 +12,7 @@ import { finishWriting } from '../wire/writer.ts';
 import { ANSWER_LIMIT_MS, MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf } from './index.ts';
 
 export interface JoinHandlerOptions {
-  /** What this end can be called in by; null: it doesn't wait. */
+  /** The token with which this node can be invited. Null if it is not waiting for an invitation. */
   readonly credential: TokenCredential | null;
   readonly lookUp: LookUp;
   readonly self: string;
@@ -22,14 +22,11 @@ export interface JoinHandlerOptions {
 export interface JoinHandlerDependencies {
   readonly timers: Timers;
   readonly judge: ProofJudge;
-  /** `proof` is what the dialler showed of its token; null: it is a member that invites. */
+  /** `proof` is the dialler's proof of its token, or null if the dialler is a member that sends an invitation. */
   readonly onRequest: (request: JoinRequest, proof: ShownProof | null) => Promise<JoinResponse>;
 }
 
-/**
- * Serves one stream. True when the token was proved and the request answered.
- * @throws WireError
- */
+/** Serves one stream. Returns true if the token was proved and a response was sent. @throws WireError */
 export async function serveJoin(
   stream: Stream,
   options: JoinHandlerOptions,
@@ -65,7 +62,7 @@ async function prove(
   return refusal === null ? succeed(null) : fail(refusal);
 }
 
-/** The request that was proved, and no other: neither another kind nor another content. */
+/** Reads the request, and verifies that its type and content are those that the proof covers. */
 async function readRequest(
   reader: StreamReader,
   { purpose, about, bearer }: ProofHello,

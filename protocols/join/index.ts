@@ -1,20 +1,20 @@
 /**
- * Joining a cluster, or being invited into one: a proof of the token both ways (../proof), then one
- * `JoinRequest` and one `JoinResponse`. The only protocol, with `inspect`, that a stranger may open.
+ * Joining a cluster, or being invited into one: a mutual proof of the token (../proof), then one `JoinRequest` and one
+ * `JoinResponse`. This and `inspect` are the only protocols that a non-member may open.
  */
 import { digestOf } from '../proof/signature.ts';
 import { JoinRequest } from '../schema/messages.ts';
 import { encode } from '../wire/codec.ts';
 
 export const JOIN_PROTOCOL = '/fsched/join/2.0.0';
-/** For a cluster of some thousand members. */
+/** Large enough for the member list of a cluster with thousands of members. */
 export const MAX_FRAME_BYTES = 2 * 1024 * 1024;
-/** From the opened stream to the end of the proof. */
+/** The limit from opening the stream to the end of the proof. */
 export const PROOF_LIMIT_MS = 10_000;
-/** From there to the answer: the answerer's cluster must commit a member first. */
+/** The limit from the end of the proof to the response, which waits until the new member is committed. */
 export const ANSWER_LIMIT_MS = 30_000;
 
-/** What a proof of either kind of request is for: nobody on its way to the master can change the request. */
+/** Binds a proof to its request, so that a member that forwards the request to the master cannot alter it. */
 export const purposeOf = (
   request: JoinRequest,
 ): { readonly purpose: string; readonly about: Uint8Array } => ({

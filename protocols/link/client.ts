@@ -2,10 +2,7 @@ import type { Stream } from '@libp2p/interface';
 import { frame, isWritable } from '../wire/writer.ts';
 import { FrameKind, MAX_PAYLOAD_BYTES, MAX_QUEUED_BYTES } from './index.ts';
 
-/**
- * The sending end of a link over one stream. Frames that are handed over before the stream is there, or
- * while it is full, wait in a bounded queue.
- */
+/** The sending end of a link. Frames wait in a bounded queue until a stream is attached and while it is full. */
 export class LinkSender {
   readonly #onBroken: () => void;
   readonly #queue: Uint8Array[] = [];
@@ -13,7 +10,7 @@ export class LinkSender {
   #stream: Stream | null = null;
   #broken = false;
 
-  /** `onBroken` is called once, when the stream that was attached ends, however it ends. */
+  /** `onBroken` is called once, when the attached stream ends for any reason. */
   constructor(dependencies: { readonly onBroken: () => void }) {
     this.#onBroken = dependencies.onBroken;
   }
@@ -25,7 +22,7 @@ export class LinkSender {
   attach(stream: Stream): void {
     this.#stream = stream;
     stream.addEventListener('close', () => this.#break());
-    // Never from inside the event: what is sent while 'idle' is being told of stays in the stream's buffer.
+    // Do not flush inside the event handler: data sent while 'idle' is being dispatched stays in the stream's buffer.
     const flushSoon = () => queueMicrotask(() => this.#flush());
     stream.addEventListener('drain', flushSoon);
     stream.addEventListener('idle', flushSoon);
@@ -33,7 +30,7 @@ export class LinkSender {
     else this.#break();
   }
 
-  /** False: dropped, because the queue is full, the frame too long or the stream broken. */
+  /** Returns false if the frame was dropped: the queue is full, the frame is too long or the stream has failed. */
   send(kind: FrameKind, payload: Uint8Array): boolean {
     if (this.#broken || payload.length > MAX_PAYLOAD_BYTES) return false;
     const waiting = this.#queuedBytes + (this.#stream?.writeBufferLength ?? 0);

@@ -7,11 +7,11 @@ export interface LinkHandlers {
   readonly onFrame: (payload: Uint8Array) => void;
   readonly onPing: (token: Uint8Array) => void;
   readonly onPong: (token: Uint8Array) => void;
-  /** Some bytes came, perhaps not yet a whole frame. */
+  /** Called whenever bytes arrive, even if they do not complete a frame. */
   readonly onBytes: () => void;
 }
 
-/** Hands over what comes in on a link, in order, until the stream ends. @throws WireError */
+/** Delivers the frames of a link in order, until the stream ends. @throws WireError */
 export async function serveLink(stream: Stream, handlers: LinkHandlers): Promise<void> {
   const reader = new StreamReader(stream);
   reader.onBytes = handlers.onBytes;
@@ -22,7 +22,7 @@ export async function serveLink(stream: Stream, handlers: LinkHandlers): Promise
       deliver(frame, handlers);
     }
   } finally {
-    // A link has one direction: once it has ended there is nothing to say on it.
+    // A link is one-way, so this end has nothing to flush before it discards the stream.
     stream.abort(new Error('the link has ended'));
   }
 }

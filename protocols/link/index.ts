@@ -1,12 +1,12 @@
 /**
- * Long-lived, one-way streams that carry consensus frames from one member to another; each end opens its
- * own. A frame is a length prefix, one byte of kind, and the payload:
+ * Long-lived, one-way streams that carry consensus frames from one member to another. Each end opens its own. A frame
+ * consists of a length prefix, one byte for its kind, and the payload:
  *
- *     RAFT  bytes that this room doesn't look into
- *     PING  8 bytes, which come back as they are on the other direction's stream
- *     PONG  those 8 bytes
+ *     RAFT   bytes that are opaque to this module
+ *     PING   8 bytes, which the peer echoes on its own stream
+ *     PONG   the echoed 8 bytes
  *
- * Frames of one stream arrive in order or, when the stream breaks, not at all. Nothing is sent again.
+ * The frames of one stream arrive in order. If the stream fails, the remaining frames are lost and are not resent.
  */
 export const LINK_PROTOCOL = '/fsched/link/1.0.0';
 
@@ -14,7 +14,6 @@ export const FrameKind = { RAFT: 0, PING: 1, PONG: 2 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
 export const PING_BYTES = 8;
-/** Longest payload. */
 export const MAX_PAYLOAD_BYTES = 8 * 1024 * 1024;
-/** What may wait to be sent to one peer; a frame beyond that is dropped (consensus sends it again). */
+/** The limit of the send queue per peer. Further frames are dropped, and Raft resends them. */
 export const MAX_QUEUED_BYTES = 8 * 1024 * 1024;

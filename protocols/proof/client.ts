@@ -16,9 +16,9 @@ import { type Credential, type LookUp, MAX_FRAME_BYTES, type ProofParties } from
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
- * The dialler's half, when it is the bearer. Null: both ends know the token; else why not (WRONG_TOKEN also when it is
- * the answerer that couldn't prove it). Set no limit of time here: `within` does.
- * @throws WireError
+ * The dialler's side of the proof, when the dialler has the credential. Returns null if both ends know the token, and
+ * otherwise the refusal, which is also WRONG_TOKEN if the responder's proof was invalid. The caller sets the time
+ * limit, with `within`. @throws WireError
  */
 export async function proveAsDialler(
   stream: Stream,
@@ -39,8 +39,8 @@ export async function proveAsDialler(
 }
 
 /**
- * The dialler's half, when it is a member that calls in who waits. The id of the token that the answerer has proved.
- * @throws WireError
+ * The dialler's side of the proof, when the dialler is a member that invites a waiting node. Returns the id of the
+ * token that the responder proved. @throws WireError
  */
 export async function inviteAsDialler(
   stream: Stream,
@@ -65,13 +65,13 @@ export async function inviteAsDialler(
   return right ? succeed(challenge.token) : fail('WRONG_TOKEN');
 }
 
-/** The nonce that it said. */
+/** Sends the hello and returns its nonce. */
 async function sayHello(
   stream: Stream,
   { purpose, about }: ProofParties,
   bearer: ProofHello['bearer'],
 ): Promise<Uint8Array> {
-  // A secret's nonce is never taken from the seedable random port.
+  // A cryptographic nonce must not come from the seedable random port.
   const nonce = Uint8Array.from(randomBytes(NONCE_BYTES));
   await sendMessage(stream, ProofHello, { nonce, purpose, about, bearer }, MAX_FRAME_BYTES);
   return nonce;

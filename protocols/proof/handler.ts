@@ -18,15 +18,18 @@ import { type LookUp, MAX_FRAME_BYTES, type ProofParties, type TokenCredential }
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
- * Told whether the proof was right, says what the dialler is refused with, if it is, when it is time to say it. Isn't
- * asked of a token that is known and doesn't hold any more.
+ * Given whether the proof was valid, returns the refusal to send, or null. It may delay its result. It is not called
+ * for a valid proof of a token that is revoked, expired or used up.
  */
 export type ProofJudge = (right: boolean) => Promise<ProofRefusal | null>;
 
 /** Peer ids of the two ends. */
 type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
 
-/** A key that nobody has: what an unknown bearer shows is checked by it, so that it takes as long as a known one's. */
+/**
+ * A public key whose private key is unknown. The proof of an unknown bearer is verified against it, so that
+ * verification takes as long as for a known bearer.
+ */
 const NOBODY = Uint8Array.from(
   Buffer.from('c24eadc79b70a8fabdd5bf32f4536d90f0f718dce45b59487a8b8cc5bec1b243', 'hex'),
 );
@@ -36,9 +39,9 @@ export const readHello = (reader: StreamReader): Promise<ProofHello> =>
   readMessage(reader, ProofHello, MAX_FRAME_BYTES);
 
 /**
- * The answerer's half to a bearer's hello. The bearer's proof, when it was right and the bearer has been shown that we
- * know it. Otherwise the refusal that it was told: what its token lacks is told only to who has proved it.
- * @throws WireError
+ * The responder's side of the proof, when the dialler has the credential. If the dialler's proof is valid, sends this
+ * node's proof and returns the dialler's. Otherwise sends and returns a refusal. Only a dialler that has proved its
+ * token learns why the token is no longer valid. @throws WireError
  */
 export async function proveAsAnswerer(
   stream: Stream,
@@ -64,8 +67,8 @@ export async function proveAsAnswerer(
 }
 
 /**
- * The half of who waits to be called in, to a member's hello. Null: the dialler is a member of a cluster that has our
- * token, and has been shown that we hold it. Otherwise the refusal that it was told.
+ * The responder's side of the proof, when a member invites this node. Returns null if the dialler belongs to a cluster
+ * that knows this node's token and has been sent this node's proof. Otherwise returns the refusal that was sent.
  * @throws WireError
  */
 export async function inviteAsAnswerer(

@@ -1,59 +1,61 @@
 /**
- * Proof that the other end of a stream knows a join token, or has the key of a peer id, without sending either.
+ * Proves that the other end of a stream knows a join token, or has the key of a peer id, without sending either.
  *
- *     dialler                                           answerer
+ *     dialler                                           responder
  *     ProofHello { nonce D, purpose, about, bearer }  ->
  *                                                    <- ProofChallenge { nonce A }
  *     ProofShown { proof("dialler") }                 ->
  *                                                    <- ProofVerdict { proof("answerer") } or { refusal }
  *
- * From the text of a token follows a pair of Ed25519 keys (token-keys.ts). The cluster keeps the public one, and tells
- * it to its members only. Who holds the text *signs*; who is a member shows a *MAC* under the public key, by which the
- * bearer knows that it reached its cluster. So a member can check the proof of a node that it never met, can't make
- * one up for a friend, and can't come back by a token of others once it was removed. To invite a node (purpose
- * `invite`), the member is the dialler: it names no bearer, the challenge names the token of the node that waits, the
- * dialler shows the MAC and the answerer signs.
+ * An Ed25519 key pair is derived from the token (token-keys.ts). The cluster stores the public key and discloses it
+ * only to members. The token's holder, called the bearer, sends a signature. A member sends a MAC keyed with the
+ * public key, which shows the bearer that it has reached its cluster. A member can therefore verify any node's proof,
+ * but cannot forge one for another node, or rejoin with another node's token after it is removed.
  *
- * What is signed, and what the MAC is of: this protocol's name, the role of who shows it, the peer ids of dialler and
- * answerer as Noise proved them, both nonces, the purpose, and the SHA-256 of what is asked for, each behind its
- * length. So it can't be replayed (nonces), reflected (role), relayed to a third peer (peer ids), or used for another
- * purpose or request. The answerer shows its half only to who has shown one: a stranger who dials gets nothing that a
- * guess could be checked against. A fake answerer does get one; tokens that this program makes have 256 random bits,
- * which is what makes that worthless.
+ * For an invitation (purpose `invite`), the member is the dialler. Its hello names no bearer, the challenge names the
+ * token of the waiting node, the dialler sends the MAC and the responder signs.
+ *
+ * The signature and the MAC cover these length-prefixed fields: the protocol name, the sender's role, both peer ids as
+ * authenticated by Noise, both nonces, the purpose, and the SHA-256 of the request. A proof thus cannot be replayed
+ * (nonces), reflected (role), relayed to a third peer (peer ids), or used for another purpose or request.
+ *
+ * The responder sends its proof only after it has verified the dialler's, so an unauthenticated dialler gets nothing
+ * to test guesses against. A fake responder does get a proof, but generated tokens have 256 random bits and cannot be
+ * guessed from it.
  */
 import type { Bearer, ProofRefusal } from '../schema/messages.ts';
 
 export const DOMAIN = 'fsched/token-proof/2';
-/** No message of the proof is longer. */
+/** The size limit of every message in the proof. */
 export const MAX_FRAME_BYTES = 512;
 
-/** Who takes part in a proof, and what for. */
+/** The two ends of a proof, and its purpose. */
 export interface ProofParties {
-  /** Peer ids in text form, as Noise proved them. */
+  /** Peer ids in text form, as authenticated by Noise. */
   readonly dialler: string;
   readonly answerer: string;
   readonly purpose: string;
-  /** SHA-256 of the request that follows, or nothing. */
+  /** The SHA-256 of the request that follows. Empty if there is none. */
   readonly about: Uint8Array;
 }
 
-/** What a node proves itself by. */
+/** The secret with which a node authenticates itself. */
 export interface Credential {
   readonly bearer: Bearer;
-  /** Of an Ed25519 key: 32 bytes. */
+  /** The 32-byte seed of an Ed25519 key. */
   readonly seed: Uint8Array;
 }
 
-/** The same, when that is a join token. */
+/** A credential that is derived from a join token. */
 export type TokenCredential = Credential & { readonly bearer: Extract<Bearer, { readonly type: 'token' }> };
 
-/** What an answerer knows of a bearer. */
+/** The cluster's record of a bearer's credential. */
 export interface Known {
-  /** Public key, Ed25519: 32 bytes. */
+  /** The 32-byte Ed25519 public key. */
   readonly key: Uint8Array;
-  /** Why it doesn't hold any more; told only to who has proved it. */
+  /** Why the credential is no longer valid, or null. It is disclosed only after a valid proof. */
   readonly refusal: ProofRefusal | null;
 }
 
-/** Null: nobody knows it. `not-ready`: this node doesn't know all that its cluster does. */
+/** Returns null for an unknown bearer, and `not-ready` while this node's state lags behind the cluster's. */
 export type LookUp = (bearer: Bearer) => Known | null | 'not-ready';

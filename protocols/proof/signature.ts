@@ -1,4 +1,4 @@
-/** The two halves of a proof, as bytes. */
+/** Computes and verifies the signatures and MACs of a proof. */
 import {
   createHash,
   createHmac,
@@ -19,20 +19,19 @@ export interface ProofNonces {
 
 type Role = 'dialler' | 'answerer';
 
-/** What stands before the 32 bytes of an Ed25519 key in DER (RFC 8410). */
+/** The DER prefixes of 32-byte Ed25519 keys (RFC 8410). */
 const PRIVATE_KEY = Buffer.from('302e020100300506032b657004220420', 'hex');
 const PUBLIC_KEY = Buffer.from('302a300506032b6570032100', 'hex');
 
 const privateKeyOf = (seed: Uint8Array): KeyObject =>
   createPrivateKey({ key: Buffer.concat([PRIVATE_KEY, seed]), format: 'der', type: 'pkcs8' });
 
-/** The public key that goes with a seed. */
 export function publicKeyOf(seed: Uint8Array): Uint8Array {
   const der = createPublicKey(privateKeyOf(seed)).export({ format: 'der', type: 'spki' });
   return Uint8Array.from(der.subarray(PUBLIC_KEY.length));
 }
 
-/** All that a proof is bound to, each field behind its length. */
+/** Serializes everything that a proof is bound to, as length-prefixed fields. */
 export function transcriptOf(role: Role, parties: ProofParties, nonces: ProofNonces): Uint8Array {
   const { dialler, answerer, purpose, about } = parties;
   const fields = [DOMAIN, role, dialler, answerer, nonces.dialler, nonces.answerer, purpose, about];
@@ -45,11 +44,11 @@ export function transcriptOf(role: Role, parties: ProofParties, nonces: ProofNon
   return Buffer.concat(parts);
 }
 
-/** What the bearer shows. */
+/** The bearer's proof. */
 export const signatureOf = ({ seed }: Credential, transcript: Uint8Array): Uint8Array =>
   Uint8Array.from(sign(null, transcript, privateKeyOf(seed)));
 
-/** What a member shows that knows the bearer's public key. */
+/** A member's proof that it knows the bearer's public key. */
 export const macOf = (key: Uint8Array, transcript: Uint8Array): Uint8Array =>
   createHmac('sha256', key).update(transcript).digest();
 
@@ -64,13 +63,13 @@ export function isSignature(key: Uint8Array, transcript: Uint8Array, shown: Uint
   return verify(null, transcript, createPublicKey({ key: der, format: 'der', type: 'spki' }), shown);
 }
 
-/** Whether the dialler of `parties` showed this to the answerer: for whom the answerer passes it on to. */
+/** Verifies a forwarded proof: whether the dialler of `parties` signed it for their responder. */
 export const isProof = (
   key: Uint8Array,
   parties: ProofParties,
   { signature, ...nonces }: Pick<ShownProof, 'dialler' | 'answerer' | 'signature'>,
 ): boolean => isSignature(key, transcriptOf('dialler', parties, nonces), signature);
 
-/** Of a request, for `about`. */
+/** Hashes a request, for the `about` field. */
 export const digestOf = (bytes: Uint8Array): Uint8Array =>
   Uint8Array.from(createHash('sha256').update(bytes).digest());

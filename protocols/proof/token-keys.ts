@@ -1,4 +1,4 @@
-/** What follows from the text of a token: its id, and what a cluster keeps of it to know its bearer by. */
+/** Derives a token's id, and the keys and hashes with which the cluster authenticates its holder. */
 import { hash } from 'node:crypto';
 import type { TokenId } from '../schema/token.ts';
 import type { TokenCredential } from './index.ts';
@@ -6,14 +6,14 @@ import { publicKeyOf } from './signature.ts';
 
 const sha256 = (purpose: string, token: string): Buffer => hash('sha256', `${purpose}\0${token}`, 'buffer');
 
-/** The same text gives other values as an id and as a key, so that an id tells nothing of the key. */
+/** The id and the key are hashed with different prefixes, so the id reveals nothing about the key. */
 export const tokenId = (token: string): TokenId =>
   sha256('fsched token id', token).toString('hex').slice(0, 16);
-/** What the bearer of a join token signs by. */
+/** The credential with which the holder of a join token signs. */
 export const joinCredential = (token: string): TokenCredential => ({
   bearer: { type: 'token', id: tokenId(token) },
   seed: Uint8Array.from(sha256('fsched join key', token)),
 });
-/** The public key that goes with it: members check the bearer's signature by it, and can't make one. */
+/** The public key of a join token. It lets members verify the holder's signatures, but not create them. */
 export const joinKey = (token: string): Uint8Array => publicKeyOf(joinCredential(token).seed);
 export const apiTokenHash = (token: string): string => hash('sha256', `fsched api token\0${token}`);

@@ -1,4 +1,4 @@
-/** Attempts: the master's order, what a worker holds of it, and what it reports. Fenced by (term, attempt). */
+/** Attempts: the master's dispatch, the worker's record of it, and its report. All are fenced by (term, attempt). */
 
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
@@ -39,7 +39,7 @@ import { ArchivePath, Measure, Variables, Warm } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
 
-/** Which try at which run this is about, and by whose order. */
+/** Identifies one attempt of a run, and the term of the master that assigned it. */
 const fence = { runId: RunId, attempt: Attempt, term: Term };
 export const Fence = Type.Object(fence);
 export type Fence = Value<typeof Fence>;
@@ -49,7 +49,7 @@ export const Dispatch = Type.Object({
   taskId: TaskId,
   fileName: FileName,
   sha256: Sha256,
-  /** Of the task. */
+  /** Copied from the task. */
   entry: Type.Optional(ArchivePath),
   environment: Type.Optional(Variables),
   deployment: Type.Optional(Deployment),
@@ -73,22 +73,22 @@ export const Dispatch = Type.Object({
   command: Command,
   inputSize: InputSize,
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
-  /** Of the task and of the run: opened, so that only members that may become master need the key. */
+  /** The task's and the run's secrets, decrypted, so that only members that can become master need the key. */
   secrets: listOf(Secret, 2 * MAX_SECRETS + MAX_SECRET_VARIABLES),
   timeLimitMs: TimeLimitMs,
   domain: DomainId,
   ways: Ways,
-  /** How it is measured; null: not at all. */
+  /** How to profile the attempt. Null if it is not profiled. */
   measure: nullable(Measure),
-  /** What the attempt belongs to, which its program is told. Absent: nobody traces it. */
+  /** The attempt's trace context, which is passed to the program. Absent if it is not traced. */
   traceparent: Type.Optional(TraceParent),
-  /** Whether it gains from cache; if not it belongs into the shared pool. */
+  /** Whether the run benefits from dedicated cache. If not, it uses the shared pool. */
   sensitive: Type.Boolean(),
-  /** Of the task. */
+  /** The task's number of pre-warmed processes. */
   warm: Type.Optional(Warm),
-  /** Absent: what every run may use. */
+  /** The memory limit. Absent: the node's default limit applies. */
   memoryBytes: Needs.properties.memoryBytes,
-  /** CPUs' worth of time. Absent: only the node's limit applies. */
+  /** The CPU time limit, in CPUs. Absent: only the node's limit applies. */
   cpuLimit: Needs.properties.cpus,
   /** The run leaves the CPU to direct calls. Absent: it has the same priority as they do. */
   lowPriority: Type.Optional(Type.Literal(true)),
@@ -96,23 +96,23 @@ export const Dispatch = Type.Object({
   tenant: Type.Optional(Type.Object({ name: TenantName, weights: listOf(Tenant.properties.weight, 4) })),
   /** The worker executes the attempts of one lane one at a time, and answers each dispatch when its turn comes. */
   lane: Type.Optional(RunId),
-  /** That it may need to and from memory; absent: not known. */
+  /** The memory bandwidth that the run may need. Absent if unknown. */
   bandwidthBytesPerSecond: Type.Optional(amount()),
-  /** Expected with 1, 2, … ways, relative to the whole cache; absent: more than it is lent would not help. */
+  /** Expected slowdowns with 1, 2, … ways, relative to the whole cache. Absent if more ways would not help. */
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
   /** It needs a partition of its own: the node refuses it rather than putting it in the pool. */
   exclusive: Type.Optional(Type.Boolean()),
-  /** It leaves its ways to others when there are too few for all. Absent: they are its own. */
+  /** Present for a best-effort run, which shares its ways when cache is scarce. Absent: its ways are dedicated. */
   yields: Type.Optional(
     Type.Object({
-      /** Ways that it would have if there were enough. */
+      /** The ways that the run would get if enough were free. */
       wanted: Ways,
-      /** Share of its time that it waits for memory although it has the whole cache. */
+      /** The fraction of its time that the run stalls on memory even with the whole cache. */
       waiting: amount({ maximum: 1 }),
     }),
   ),
 });
-/** The master's order to carry out one attempt of a run. */
+/** The master's request to execute one attempt of a run. */
 export type Dispatch = Value<typeof Dispatch>;
 
 export const HeldAttempt = Type.Object({
@@ -121,11 +121,11 @@ export const HeldAttempt = Type.Object({
   ways: Ways,
   phase: oneOf(['running', 'reporting']),
 });
-/** An attempt that this worker is carrying out, or has finished and not yet handed in. */
+/** An attempt that this worker is executing, or has finished but not yet reported. */
 export type HeldAttempt = Value<typeof HeldAttempt>;
 
 export const StartedNotice = Type.Object({ ...fence, atMs: moment() });
-/** That an attempt has started; told to the master once and as well as can be. */
+/** Tells the master that an attempt has started. It is sent once, on a best-effort basis. */
 export type StartedNotice = Value<typeof StartedNotice>;
 
 const CapturedOutput = Type.Object({ bytes: bytes(MAX_OUTPUT_BYTES), truncated: Type.Boolean() });
@@ -137,7 +137,7 @@ const AttemptResult = Type.Object({
   stdout: CapturedOutput,
   stderr: CapturedOutput,
 });
-/** As `RunResult`, with the output still in bytes. */
+/** Like `RunResult`, but with the output as raw bytes. */
 export type AttemptResult = Value<typeof AttemptResult>;
 
 export const AttemptReport = Type.Object({
@@ -145,11 +145,11 @@ export const AttemptReport = Type.Object({
   state: ReportedState,
   result: nullable(AttemptResult),
   error: nullable(sentence()),
-  /** Nothing of the program ran, for what its node lacks: another may be able to run it. */
+  /** The program never started because this node lacks something, so another node may be able to run it. */
   elsewhere: Type.Optional(Type.Literal(true)),
   atMs: moment(),
 });
-/** What became of one attempt. Sent to the master, again and again, until one takes it. */
+/** The outcome of one attempt. The worker resends it until a master accepts it. */
 export type AttemptReport = Value<typeof AttemptReport>;
 
 export const OutputStream = oneOf(['stdout', 'stderr']);

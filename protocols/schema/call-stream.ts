@@ -24,7 +24,7 @@ export const RequestHead = Type.Object({
   input: Type.Enum(['none', 'body', 'websocket']),
 });
 
-/** A handler's has the status 200 and a content type. Names are in lower case. */
+/** The status and headers of a response; for a handler, 200 and a content type. Header names are in lower case. */
 export interface ResponseHead {
   readonly status: number;
   readonly headers: readonly Header[];
@@ -32,7 +32,7 @@ export interface ResponseHead {
 export const ResponseHead = Type.Object({ status: whole({ minimum: 101, maximum: 999 }), headers: Headers });
 
 export interface StreamProducer {
-  /** The consumer takes more data. */
+  /** Called when the consumer can accept more data. */
   onDrain(): void;
   /** The consumer has gone before the end. The producer must end the call soon. */
   onCancel(): void;

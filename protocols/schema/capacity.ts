@@ -1,5 +1,6 @@
 /**
- * What nodes gossip: their capacity, and the master's digest of the cluster. Hints: nothing is decided by them alone.
+ * Gossip messages: each node's capacity, and the master's digest of the cluster. They are only hints, and no decision
+ * depends on them alone.
  */
 
 import Type from 'typebox';
@@ -102,7 +103,7 @@ export const RunShare = Type.Object({
     }),
   ),
 });
-/** What one run takes of its node. */
+/** The cache resources that one run uses on its node. */
 export type RunShare = Value<typeof RunShare>;
 
 export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
@@ -110,7 +111,7 @@ export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
 });
 export type NodeEnforcement = Value<typeof NodeEnforcement>;
 
-/** What a node is and has to lend. */
+/** The fields that describe a node's hardware, load and capabilities. */
 export const machine = {
   version: name(64, { description: 'fsched version.' }),
   cpus: whole({ maximum: 0xffff }),
@@ -144,19 +145,19 @@ export const CapacityNotice = Type.Refine(
     {
       node: NodeId,
       name: name(64),
-      /** Grows with each notice of one start of the daemon; `startedAtMs` tells the starts apart. */
+      /** Increases with each notice, and restarts with the daemon. `startedAtMs` distinguishes the restarts. */
       sequence: whole(),
       startedAtMs: moment(),
-      /** By its own clock; older versions don't tell. */
+      /** The time on the sender's clock. Older versions omit it. */
       atMs: Type.Optional(moment()),
       /** The highest level that the node supports. Absent at level 1. */
       featureLevel: Type.Optional(FeatureLevel),
       ...legacyFlags,
-      /** The most memory that one run may have there; null: all. Older versions don't tell. */
+      /** The largest memory limit that a run can have on the node. Null: unlimited. Older versions omit it. */
       mostMemoryBytes: Type.Optional(nullable(whole())),
-      /** What its operator says that it is good for. Older versions don't tell. */
+      /** The labels that the operator gave the node. Older versions omit them. */
       labels: Type.Optional(NodeLabels),
-      /** Of those that files are usually started by. Older versions don't tell. */
+      /** The common interpreters that the node lacks. Older versions omit it. */
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
       /** The platform of each language runtime. Older versions omit it. */
       platforms: Type.Optional(Platforms),
@@ -177,7 +178,7 @@ export const CapacityNotice = Type.Refine(
     new Set(domains.map(({ id }) => id)).size === domains.length,
   () => 'must make sense',
 );
-/** Gossiped by every member: its capacity, on change and as a heartbeat. */
+/** A member's capacity, which it gossips on every change and as a heartbeat. */
 export type CapacityNotice = Value<typeof CapacityNotice>;
 
 export const TableVersions = Type.Object(
@@ -191,7 +192,7 @@ export const TableVersions = Type.Object(
   },
   { description: 'Number of changes to each replicated table.' },
 );
-/** Counts changes, so that two nodes can tell at a glance whether they hold the same. */
+/** Change counters, with which two nodes can cheaply compare their replicated state. */
 export type TableVersions = Value<typeof TableVersions>;
 
 export const TableChecksum = Type.Object(
@@ -207,7 +208,7 @@ export const ClusterDigest = Type.Object({
   versions: TableVersions,
   queued: whole(),
   running: whole(),
-  /** Older versions don't tell. */
+  /** Older versions omit it. */
   checksum: Type.Optional(TableChecksum),
 });
 /** Gossiped by the master. */

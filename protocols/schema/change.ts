@@ -1,28 +1,28 @@
 /**
- * Whether a task has changed its behaviour, by the times of its runs.
+ * Detects from run times that a task's behaviour has changed.
  *
- * THIS RULE IS FROZEN. The replicated tables remember changes (`node/state/run-times.ts`), so all nodes must see the
- * same ones: it is rule 1, and holds for commands of format 1 (`node/state/commands.ts`). A tuned rule is another one,
- * beside this, for the next format. `test/unit/protocols/change.test.ts` holds it to what it said.
+ * THIS RULE IS FROZEN. The replicated state records detected changes (`node/state/run-times.ts`), so every node must
+ * detect the same ones. This is rule 1, which applies to commands of format 1 (`node/state/commands.ts`). To tune it,
+ * add a second rule for the next format. `test/unit/protocols/change.test.ts` pins its results.
  */
 import Type from 'typebox';
 import { amount, moment, type Value, Ways } from './fields.ts';
 import { median, quartileSpread, spread } from './statistics.ts';
 
-/** Another level of a task's times. */
+/** A shift in a task's run times. */
 export const Change = Type.Object({
-  /** Of the first run on the new level. */
+  /** The time of the first run after the shift. */
   sinceMs: moment(),
   ways: Ways,
-  /** Whether the ways were held: other times in held ways speak of the cache as well. */
+  /** Whether the ways were enforced. If they were, the shift also casts doubt on the task's cache profile. */
   held: Type.Boolean(),
-  /** Typical seconds on the level that was believed, and now. */
+  /** The median run time before and after the shift. */
   beforeSeconds: amount(),
   afterSeconds: amount(),
 });
 export type Change = Value<typeof Change>;
 
-/** Times that can be compared with each other: the same machine, ways and enforcement. */
+/** Run times that are comparable, because they have the same machine, ways and enforcement. */
 export interface Series {
   readonly ways: number;
   readonly held: boolean;
@@ -31,25 +31,25 @@ export interface Series {
 }
 
 interface Rule {
-  /** The last so many have to agree with each other. */
+  /** The number of latest runs that must all show the shift. */
   readonly recent: number;
-  /** So many have to have been believed before. */
+  /** The minimum number of earlier runs, which form the baseline. */
   readonly believed: number;
-  /** By this share they have to differ from them. */
+  /** The minimum relative difference from the baseline. */
   readonly share: number;
 }
 
 const HELD: Rule = { recent: 5, believed: 5, share: 0.25 };
-/** Where nothing holds the ways, neighbours make a program slower for a while: that is no change of its own. */
+/** Without enforcement, other runs can slow a program down for a while, so the rule demands more evidence. */
 const UNHELD: Rule = { recent: 10, believed: 10, share: 0.5 };
-/** Differences within so many spreads are chance. */
+/** Differences within this many standard deviations count as noise. */
 const BY_CHANCE = 3;
 
 export const changeRule = (held: boolean): Rule => (held ? HELD : UNHELD);
 
 /**
- * How the last times differ from those before (or from `believed`, what another measurement says of them); null: they
- * don't.
+ * Returns how the latest times differ from the baseline, or null if they do not. The baseline is the second argument,
+ * which comes from another measurement, or else the earlier times of the series.
  */
 export function changeOf(series: Series, believed: readonly number[] | null = null): Change | null {
   const rule = changeRule(series.held);
@@ -62,7 +62,7 @@ export function changeOf(series: Series, believed: readonly number[] | null = nu
   const beforeSeconds = median(older);
   const afterSeconds = median(now);
   if (!differs(beforeSeconds, afterSeconds, rule.share)) return null;
-  // One that is as before, and it is not yet a new level, or the level began later.
+  // If any recent run still matches the baseline, the shift is not established yet, or began after that run.
   const onNewLevel = (seconds: number): boolean =>
     differs(beforeSeconds, seconds, rule.share / 2) &&
     seconds > beforeSeconds === afterSeconds > beforeSeconds;
@@ -74,15 +74,15 @@ export function changeOf(series: Series, believed: readonly number[] | null = nu
 
 const spreadOf = (values: readonly number[]): number => Math.max(spread(values), quartileSpread(values));
 
-/** Up or down by more than the share, the smaller taken for the whole. */
+/** Whether the two values differ by more than the fraction `share` of the smaller one. */
 function differs(before: number, after: number, share: number): boolean {
   const low = Math.min(before, after);
   return low > 0 && Math.max(before, after) / low > 1 + share;
 }
 
 /**
- * What is known after another change: nothing, when it leads back to the level that was believed at first. The same
- * change seen at another number of ways, which happens later, is not another one.
+ * Merges a new change into the known one. Returns null if the times have returned to the original baseline. A shift in
+ * the same direction that is later seen at another way count is the same change.
  */
 export function joinChanges(known: Change | null, next: Change): Change | null {
   if (known === null) return next;

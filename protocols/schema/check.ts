@@ -1,13 +1,13 @@
 /**
- * The door: a value that came from outside is checked by its schema, trimmed to what the schema knows, or refused with
- * a sentence. Unknown keys are dropped, so that a newer version may send more.
+ * Input validation. An external value is checked against its schema, and is either accepted or refused with a message.
+ * Unknown keys are dropped, so that a newer version may send more fields.
  */
 import type { TSchema } from 'typebox';
 import { Compile, type Validator } from 'typebox/schema';
 import type { Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 
-/** A schema as plain data, as far as this room looks into it. */
+/** The JSON Schema keywords that this module reads. */
 interface Shape {
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Shape>>;
@@ -27,7 +27,7 @@ interface Shape {
 
 const validators = new WeakMap<TSchema, Validator>();
 
-/** Compiled at its first use: most schemas are never used by a process. */
+/** Compiles a schema on first use, because a process never uses most of them. */
 function validatorOf(schema: TSchema): Validator {
   const known = validators.get(schema);
   if (known !== undefined) return known;
@@ -41,15 +41,14 @@ export function isValid<S extends TSchema>(schema: S, value: unknown): value is 
 }
 
 /**
- * The value with the known keys only. Failure: what is wrong, such as `"dispatch.ways" must be a whole number from 1 to
- * 64`.
+ * Returns the value without unknown keys, or an error such as `"dispatch.ways" must be a whole number from 1 to 64`.
  */
 export function check<S extends TSchema>(schema: S, value: unknown): Outcome<Value<S>, string> {
   if (!validatorOf(schema).Check(value)) return fail(explain(schema, value));
   return succeed((trimOf(schema as Shape)?.(value) ?? value) as Value<S>);
 }
 
-/** What is wrong with a value that its schema refuses, as a clause without a full stop. */
+/** Describes why a value fails its schema, as a clause without a full stop. */
 export function explain(schema: TSchema, value: unknown): string {
   const wrong = find(schema as Shape, value, []);
   if (wrong === null) return 'the value does not fit';
@@ -65,7 +64,7 @@ interface Wrong {
   readonly missing?: boolean;
 }
 
-/** The first part that its own schema refuses although its parts are fine; of a union by the variant that was meant. */
+/** Finds the first innermost part that fails its schema. In a union, it descends into the intended variant. */
 function find(shape: Shape, value: unknown, path: readonly string[]): Wrong | null {
   const variant = shape.anyOf && variantOf(shape.anyOf, value);
   if (variant) return find(variant, value, path);
@@ -89,9 +88,7 @@ function find(shape: Shape, value: unknown, path: readonly string[]): Wrong | nu
 const isRequired = (shape: Shape, key: string): boolean =>
   (shape as { readonly required?: readonly string[] }).required?.includes(key) ?? false;
 
-/**
- * The variant of a union that a value means: null, or the one whose tag it bears; else the only one that isn't null.
- */
+/** The union variant that a value is meant to be: null, the only non-null variant, or the one with the value's tag. */
 function variantOf(variants: readonly Shape[], value: unknown): Shape | undefined {
   const isNull = (shape: Shape): boolean => shape.type === 'null';
   if (value === null) return variants.find(isNull);
@@ -100,7 +97,7 @@ function variantOf(variants: readonly Shape[], value: unknown): Shape | undefine
   return isObject(value) ? others.find((shape) => bearsTag(shape, value)) : undefined;
 }
 
-/** By the first property of the variant, where its tag stands. A variant without a tag must accept the whole value. */
+/** A variant's tag is its first property. A variant without a tag must accept the whole value. */
 function bearsTag(shape: Shape, value: Readonly<Record<string, unknown>>): boolean {
   for (const key in shape.properties) {
     const tag = shape.properties[key]?.const;
@@ -112,7 +109,7 @@ function bearsTag(shape: Shape, value: Readonly<Record<string, unknown>>): boole
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
-/** What a schema wants, to complete `must be …`. */
+/** Describes the values that a schema accepts, to complete `must be …`. */
 export function expected(shape: Shape): string {
   if (shape['x-expected'] !== undefined) return shape['x-expected'];
   const variants = shape.anyOf?.filter(({ type }) => type !== 'null');
@@ -149,9 +146,7 @@ function range({ minimum, exclusiveMinimum, maximum }: Shape): string {
 type Trim = (value: unknown) => unknown;
 const trims = new WeakMap<Shape, { readonly trim: Trim | null }>();
 
-/**
- * What drops the keys that a schema doesn't know, from a value that it takes; null where there can be none. Made once.
- */
+/** Returns a cached function that drops unknown keys from a valid value, or null if the schema has no objects. */
 function trimOf(shape: Shape): Trim | null {
   const known = trims.get(shape);
   if (known !== undefined) return known.trim;

@@ -1,4 +1,6 @@
-/** Commands of the log. Times were read by the proposer, because the state machine has no clock. */
+/**
+ * The commands of the replicated log. The proposer supplies all timestamps, because the state machine has no clock.
+ */
 
 import Type from 'typebox';
 import { ALIAS_COMMANDS } from './alias.ts';
@@ -44,9 +46,9 @@ const command = <const T extends string, const P extends Type.TProperties>(type:
   Type.Object({ type: Type.Literal(type), ...properties });
 
 export const Command = Type.Union([
-  /** The first member, or the new name or address of a known one. */
+  /** Adds the first member, or updates the name or addresses of an existing one. */
   command('member-put', { member: Member }),
-  /** A node that proved a join token: counts as a use of it, and is refused when the token doesn't hold at `atMs`. */
+  /** Admits a node that proved a join token, and counts a use of the token. Refused if it is not valid at `atMs`. */
   command('member-admit', {
     member: Member,
     tokenId: TokenId,
@@ -59,46 +61,48 @@ export const Command = Type.Union([
    * member was admitted first: then it has no effect on any node, whether or not the node can read it.
    */
   command('feature-level', { level: FeatureLevel, members: listOf(NodeId, MAX_MEMBERS) }),
-  /** The join token that it came in by is revoked with it, so that it can't come back by itself. */
+  /** Also revokes the join token that the member used, so that it cannot rejoin by itself. */
   command('member-remove', { id: NodeId, atMs: moment() }),
   /**
-   * Whether it is to take no new runs and not to lead. Builds before this command refuse it as malformed: where such a
-   * node is master, drained members get runs as others do.
+   * A drained member gets no new runs and does not lead. Older builds reject this command as malformed, so an older
+   * master still places runs on drained members.
    */
   command('member-drain', { id: NodeId, drained: Type.Boolean(), atMs: moment() }),
   /**
-   * Who is master from here on: for who follows events, and of no effect on the tables. Builds before this command refuse
-   * it as malformed, which comes to the same.
+   * Records a new master for the event stream, and changes no state. Older builds reject this command as malformed,
+   * which has the same effect.
    */
   command('master-begin', { id: NodeId, term: Term, atMs: moment() }),
-  /** Both revoke `replaces` in the same step: a rotation. */
+  /** This and the next command revoke `replaces` in the same step, which rotates a token. */
   command('join-token-put', { token: JoinToken, replaces: nullable(TokenId) }),
   command('api-token-put', { token: ApiToken, replaces: nullable(TokenId) }),
-  /** Of either kind. */
+  /** Revokes a join token or an API token. */
   command('token-revoke', { id: TokenId, atMs: moment() }),
   command('audit', { entry: AuditEntry }),
-  /** A new one, or what becomes of one. */
+  /** Creates or updates a tenant. */
   command('tenant-put', { tenant: Tenant }),
-  /** `IN_USE` while there are parts, tasks or runs of it. */
+  /** `IN_USE` while the tenant has sub-tenants, tasks or runs. */
   command('tenant-delete', { name: TenantName }),
-  /** A majority has the key on disk. `STALE` when a member was removed since it was made (`removals`). */
+  /** Records that a majority has the key on disk. `STALE` if a member was removed since its creation (`removals`). */
   command('cluster-key-put', { id: KeyId, removals: whole() }),
-  /** `STALE`, as for a run: its secrets aren't sealed under the current key. */
-  /** `replacesStaged` needs the feature `verifiedDeploys`. */
+  /**
+   * `STALE` if the secrets are not sealed under the current key; the same applies to `run-create`. `replacesStaged`
+   * needs the feature `verifiedDeploys`.
+   */
   command('task-create', { task: Task, replacesStaged: Type.Optional(Type.Literal(true)) }),
   /**
-   * With its profiles and run times; `IN_USE` while it has unfinished runs or an alias points to it. Nodes from before
-   * this command refuse it as malformed and keep the task until they are updated and read their log anew.
+   * Also deletes the task's profiles and run times. `IN_USE` while it has unfinished runs or an alias points to it.
+   * Older builds reject this command as malformed, and retain the task until they are upgraded and replay their log.
    */
   command('task-delete', {
     taskId: TaskId,
-    /** Those that follow it under its name keep their numbers; logs of older versions have it without. */
+    /** Later versions of the function keep their numbers. Absent in logs of older releases. */
     keepsVersions: Type.Optional(Type.Literal(true)),
     atMs: Type.Optional(moment()),
   }),
   /** The same secrets, sealed under the current key. */
   command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
-  /** Of all versions of its function; null: none. */
+  /** Sets the concurrency limit for all versions of the task's function. Null removes it. */
   command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
   /** The dependencies of a task, installed for one more platform. This and the next four need the feature `functions`. */
   command('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
@@ -107,7 +111,7 @@ export const Command = Type.Union([
   command('files-expire', { uploadedBeforeMs: moment() }),
   command('run-files-delete', { runId: RunId }),
   command('profile-put', { profile: Profile }),
-  /** `STALE` for the rival of a run that has one, or no place any more. */
+  /** For a speculative attempt, `STALE` if the original run already has one or is no longer placed. */
   command('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),
   command('run-assign', { runId: RunId, assignment: Assignment }),
   command('run-start', { runId: RunId, term: Term, attempt: Attempt, atMs: moment() }),
@@ -119,12 +123,12 @@ export const Command = Type.Union([
     result: nullable(RunResult),
     error: nullable(sentence()),
     atMs: moment(),
-    /** The second attempt whose success this is; the fence is that one's. */
+    /** Present if this speculative attempt produced the result. `term` and `attempt` are then its fence. */
     rival: Type.Optional(RunId),
   }),
   /**
-   * The attempt came to nothing (refused, node gone): back to the queue, or `lost` when attempts are used up. `excused`:
-   * its node was stopped politely, so it doesn't count. Builds before that leave the mark out, and count it.
+   * Requeues a run whose attempt was refused or lost its node, or marks it `lost` if it has no attempts left. With
+   * `excused`, the node shut down gracefully and the attempt does not count. Older builds ignore that field.
    */
   command('run-requeue', {
     runId: RunId,
@@ -132,15 +136,18 @@ export const Command = Type.Union([
     reason: sentence(),
     atMs: moment(),
     excused: Type.Optional(Type.Literal(true)),
-    /** Its node could not start it, and is avoided. */
+    /** The node could not start the run, and is avoided for further attempts. */
     unfit: Type.Optional(Type.Literal(true)),
-    /** Its node died soon after it had started there. */
+    /** The node died soon after the run had started there. */
     died: Type.Optional(Type.Literal(true)),
   }),
   command('run-cancel', { runId: RunId, atMs: moment() }),
-  /** What a run had done until it was cancelled; `STALE` once that is known. */
+  /** Records the partial result of a cancelled run. `STALE` if the run already has a result. */
   command('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
-  /** It waited in vain; `STALE` for one that has its place. Runs that can do so are made once all know this. */
+  /**
+   * Ends a queued run that can no longer start. `STALE` if it has been placed. Runs that can expire are created only
+   * once every member supports this command.
+   */
   command('run-expire', {
     runId: RunId,
     reason: sentence(),
@@ -148,8 +155,8 @@ export const Command = Type.Union([
     atMs: moment(),
   }),
   /**
-   * Of the runs that are over, those that ended before that moment, and the oldest of more than `keep`. Builds before
-   * this command refuse it as malformed and keep them: update all nodes before runs are kept for less.
+   * Deletes the finished runs that ended before `endedBeforeMs`, and the oldest ones beyond `keep`. Older builds
+   * reject this command as malformed and retain the runs, so upgrade all nodes before shortening the retention.
    */
   command('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
   /** Feature `runHistory`, like the next two. `STALE` if a run or segment changed after the master read it. */
@@ -158,26 +165,26 @@ export const Command = Type.Union([
   command('run-pin', { run: KeptRun }),
   command('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
   /**
-   * `EXISTS` when its name is taken. Only while all members know schedules: builds before them refuse these commands as
-   * malformed. The run-create of a run by its key (`keyOfDue`) settles the due time in the same step.
+   * `EXISTS` if the name is taken. Older builds reject the schedule commands as malformed, so every member must
+   * support them. A `run-create` with a schedule's idempotency key also settles that occurrence.
    */
   command('schedule-put', { schedule: Schedule }),
-  /** `paused: false`: it goes on, and what was due before `atMs` is no more. */
+  /** `paused: false` resumes the schedule, and drops the occurrences before `atMs`. */
   command('schedule-pause', { id: ScheduleId, paused: Type.Boolean(), atMs: moment() }),
-  /** That due time gets no run. `STALE` when it is settled. */
+  /** Settles an occurrence without a run. `STALE` if it is already settled. */
   command('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
   command('schedule-delete', { id: ScheduleId }),
-  /** `EXISTS` when its name is taken, `STALE` as for a task. */
+  /** `EXISTS` if the name is taken. `STALE` if the secret is not sealed under the current key. */
   command('webhook-put', { webhook: Webhook }),
   /** The same secrets, sealed under the current key. */
   command('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
-  /** It was told of that run; or never will be, because of `failure`. */
+  /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
   command('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
   command('webhook-delete', { id: WebhookId }),
-  /** Becomes the current version, with the next number; `STALE` unless it was trained from the current one. */
+  /** Makes the model the current version, with the next number. `STALE` unless it was trained from the current one. */
   command('model-put', { model: NewModel }),
   command('model-drop', { model: DroppedModel }),
-  /** Back or forth to a version that is known, 0: what the program ships with. */
+  /** Selects any known model version. Version 0 is the bundled model. */
   command('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
   ...ARRAY_COMMANDS,
   ...TRIGGER_COMMANDS,

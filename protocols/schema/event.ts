@@ -1,6 +1,6 @@
 /**
- * What happens in the cluster, for people and programs that follow it. An event is one entry of the log, so every node
- * tells the same with the same id. It has names beside ids, and nothing that a program was given or has written.
+ * Cluster events. Each derives from one log entry, so every node reports the same event with the same id. Events
+ * include names as well as ids, but never a program's input or output.
  */
 import Type from 'typebox';
 import {
@@ -31,7 +31,7 @@ export const EventId = whole({
 });
 export type EventId = Value<typeof EventId>;
 
-/** Of what people read here the beginning says enough; the run has the rest. */
+/** Events truncate reasons to this length. The run's record has the full text. */
 export const MAX_REASON_LENGTH = 500;
 const reason = (description: string) => sentence({ maxLength: MAX_REASON_LENGTH, description });
 
@@ -47,7 +47,7 @@ const node = {
     name(64, { description: 'Node name. Null if the node left and its name is no longer retained.' }),
   ),
 };
-/** `tenant` is absent for the default one. */
+/** `tenant` is absent for the default tenant. */
 const task = { taskId: TaskId, functionName: FunctionName, tenant: Type.Optional(TenantName) };
 const run = { runId: RunId, ...task, purpose: RunSpec.properties.purpose };
 const attempt = { ...run, ...node, attempt: Attempt };
@@ -121,15 +121,15 @@ export const EVENT_TYPES: readonly ClusterEvent['type'][] = ClusterEvent.anyOf.m
   ({ properties }) => properties.type.const,
 );
 
-/** What is wanted of them; null: all. What was missed is always told. */
+/** Selects events. A null field matches everything, and `events-missed` always passes. */
 export interface EventFilter {
   readonly type: ClusterEvent['type'] | null;
   readonly run: string | null;
-  /** Its id, or the name of the function. */
+  /** A task id or a function name. */
   readonly task: string | null;
-  /** Its id or name. */
+  /** A node id or name. */
   readonly node: string | null;
-  /** Of runs and tasks those of this tenant and its parts. */
+  /** Restricts run and task events to this tenant and its sub-tenants. */
   readonly within: string | null;
 }
 

@@ -1,11 +1,11 @@
 /**
- * The building blocks of the nouns: numbers, texts and ids with their bounds. A bound stands here, or in the noun that
- * it belongs to, and nowhere else: REST, gossip, calls, joins, files and the log refuse by it alike.
+ * The building blocks of the entity schemas: numbers, strings and ids with their bounds. Each bound is defined once,
+ * here or with its entity, and applies alike to REST, gossip, RPCs, joins, files and the log.
  */
 import Type, { type Static, type TSchema } from 'typebox';
 import { NOT_BLANK, PLAIN_FILE, PLAIN_TEXT } from './text.ts';
 
-/** The value that a schema describes; nobody may change it. */
+/** The deeply read-only type of the values that a schema accepts. */
 export type Value<S extends TSchema> = Frozen<Static<S>>;
 type Frozen<T> = T extends Uint8Array
   ? T
@@ -15,45 +15,43 @@ type Frozen<T> = T extends Uint8Array
       ? { readonly [K in keyof T]: Frozen<T[K]> }
       : T;
 
-/**
- * What a schema may say of itself: `description` for people who read the API, `x-expected` completes `"key" must be …`.
- */
+/** Schema annotations. `description` appears in the API reference, and `x-expected` completes `"key" must be …`. */
 export interface Saying {
   readonly description?: string;
   readonly 'x-expected'?: string;
   readonly examples?: unknown[];
 }
 
-/** Resctrl's masks have at most 32 bits; simulated caches are cut into up to 64 ways. */
+/** Resctrl masks have at most 32 bits, but simulated caches can have up to 64 ways. */
 export const MAX_WAYS = 64;
 export const MAX_DOMAINS = 1024;
 export const MAX_MEMBERS = 4096;
 export const MAX_ADDRESSES = 64;
-/** Of these a node tells the most useful; each change is kept in the log of all for ever. */
+/** A node advertises only its most useful addresses, because every change is replicated in the log. */
 export const MAX_TOLD_ADDRESSES = 16;
 export const MAX_CPUS = 8192;
 export const MAX_COMMAND_BYTES = 4096;
-/** Parameters travel in the log, which every voter keeps. */
+/** Parameters are replicated in the log, so they must be small. */
 export const MAX_PARAMETERS_BYTES = 256 * 1024;
-/** Both streams of a run travel to the master in one call. */
+/** The limit per output stream. A worker sends both streams of a run to the master in one RPC. */
 export const MAX_OUTPUT_BYTES = 3 * 1024 ** 2;
-/** Larger outputs are files: they would make the log, which every voter keeps, heavy. */
+/** Larger outputs are stored as blobs, to keep the replicated log small. */
 export const INLINE_OUTPUT_BYTES = 16 * 1024;
-/** The largest size of an input: what JavaScript counts exactly. */
+/** The largest integer that JavaScript represents exactly. */
 export const MAX_INPUT_SIZE = Number.MAX_SAFE_INTEGER;
-/** Of functions, files and their like. */
+/** The limit for function names, file names and similar names. */
 export const MAX_NAME_BYTES = 255;
-/** A week. */
+/** One week. */
 export const MAX_TIME_LIMIT_MS = 7 * 86_400_000;
 
 const MAX = Number.MAX_SAFE_INTEGER;
-/** The last moment that a JavaScript date can show. */
+/** The latest time that a JavaScript Date can represent. */
 const MAX_DATE_MS = 8_640_000_000_000_000;
 
 /** A whole number. @default minimum 0, maximum 2^53 - 1 */
 export const whole = (options: Saying & { readonly minimum?: number; readonly maximum?: number } = {}) =>
   Type.Integer({ minimum: 0, maximum: MAX, ...options });
-/** A finite number, not negative. */
+/** A finite, non-negative number. */
 export const amount = (options: Saying & { readonly minimum?: number; readonly maximum?: number } = {}) =>
   Type.Number({ minimum: 0, ...options });
 /** Milliseconds since the Unix epoch. */
@@ -64,15 +62,15 @@ export const oneOf = <const T extends string[]>(values: readonly [...T], options
 export const listOf = <T extends TSchema>(item: T, maxItems: number, options: Saying = {}) =>
   Type.Array(item, { maxItems, ...options });
 
-/** Text of at least one character and no control characters, for names. */
+/** A non-empty string without control characters. */
 export const name = (maxLength: number, options: Saying = {}) =>
   Type.String({ minLength: 1, maxLength, pattern: PLAIN_TEXT, ...options });
-/** Text for people: it may have any characters, so who prints it cleans it. */
+/** Human-readable text. It may contain any character, so sanitize it before printing. */
 export const sentence = (options: Saying & { readonly maxLength?: number } = {}) =>
   Type.String({ maxLength: 65_536, ...options });
-/** As the machine tells it. */
+/** The CPU model name, as the machine reports it. */
 export const CpuModel = Type.String({ maxLength: 1024 });
-/** Bytes; JSON has none, so these never meet REST. */
+/** A byte string. JSON has no such type, so REST schemas cannot use this. */
 export const bytes = (maxLength: number, minLength = 0) =>
   Type.Refine(
     Type.Unsafe<Uint8Array>({
@@ -84,7 +82,7 @@ export const bytes = (maxLength: number, minLength = 0) =>
     () => 'must be bytes',
   );
 
-/** Of a node in messages and tables, which only compare it. Simulated nodes are called a, b, c. */
+/** An opaque node id, for messages and state that only compare ids. Simulated nodes have ids such as a, b and c. */
 export const NodeId = Type.String({
   pattern: '^[A-Za-z0-9_-]{1,128}$',
   description: 'The libp2p peer id of a node.',
@@ -92,11 +90,11 @@ export const NodeId = Type.String({
 });
 export type NodeId = Value<typeof NodeId>;
 
-/** In base58, whose digits are in the order of ASCII, the ids of all Ed25519 keys lie between these two. */
+/** Base58 digits sort in ASCII order, so the peer id of every Ed25519 key sorts between these two. */
 const FIRST_PEER = '12D3KooW9pNAk8aiBuGVQtWRdbkLmo5qVL3e2h5UxbN2Nz9ttwiw';
 const LAST_PEER = '12D3KooWT3gYEvLJyx1FyyHqrmvdy1tMjpgxmu9aSeKMEuafQtyC';
 
-/** Of a node that is to be dialled: libp2p throws at what is no id. */
+/** The id of a node that will be dialled. It is validated strictly, because libp2p throws on an invalid id. */
 export const PeerId = Type.Refine(
   Type.String({
     pattern: `^[1-9A-HJ-NP-Za-km-z]{${FIRST_PEER.length}}$`,
@@ -107,9 +105,9 @@ export const PeerId = Type.Refine(
   () => 'must be a peer id',
 );
 
-/** What a run needs of its node beside ways. */
+/** The resources that a run needs besides cache ways. */
 export const Needs = Type.Object({
-  /** Absent: nothing is kept for it, and it may use what every run may. */
+  /** Absent: no memory is reserved, and the node's default limit applies. */
   memoryBytes: Type.Optional(
     whole({
       minimum: 1024 * 1024,
@@ -124,7 +122,7 @@ export const Needs = Type.Object({
 });
 export type Needs = Value<typeof Needs>;
 
-/** A node has, and a run requires, no more. */
+/** The most labels that a node can have or a run can require. */
 export const MAX_LABELS = 32;
 export const NodeLabel = Type.String({
   maxLength: 128,
@@ -136,7 +134,7 @@ export const NodeLabel = Type.String({
 
 export const NodeLabels = listOf(NodeLabel, MAX_LABELS);
 
-/** How much a node writes into its log, from nothing to everything. */
+/** Log levels, in order of increasing verbosity. */
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug'] as const;
 export const LogLevel = oneOf([...LOG_LEVELS], { description: 'Log level of a node.' });
 export type LogLevel = Value<typeof LogLevel>;
@@ -153,7 +151,7 @@ export const id = (what: string) =>
     description: `Id of the ${what}.`,
     examples: ['3f1c9a52d0e84b6f9d2a7c15e8b04d63'],
   });
-/** A name that people give a thing, and that stands in paths. */
+/** A user-chosen name that is safe in a URL path. */
 export const handle = (what: string) =>
   Type.String({
     pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$',
@@ -176,7 +174,7 @@ export const Command = Type.String({
   examples: ['python3'],
 });
 
-/** Name of a task, for people. */
+/** The name that all versions of a function share. */
 export const FunctionName = name(MAX_NAME_BYTES, { examples: ['quick_sort'] });
 
 export const FileName = Type.String({
@@ -209,5 +207,5 @@ export const MaxSlowdown = Type.Number({
 export const Addresses = listOf(name(512), MAX_ADDRESSES, {
   description: 'Mesh multiaddrs without /p2p, most useful first.',
 });
-/** As a node tells its own. The longest has the longest name of a host. */
+/** The addresses that a node advertises. The length limit allows for the longest DNS name. */
 export const ToldAddresses = listOf(name(300), MAX_TOLD_ADDRESSES);

@@ -23,7 +23,7 @@ export const MAX_LOG_TEXT = 32_768;
 export const MAX_LOG_ENTRIES = 2000;
 
 export const LogEntry = Type.Object({
-  /** Rises on each node, across restarts too. */
+  /** Increases on each node, even across restarts. */
   sequence: whole(),
   atMs: moment(),
   version: whole({ description: 'Function version.' }),
@@ -39,13 +39,13 @@ export const MAX_SEARCH = 256;
 export const LogSelection = Type.Object({
   after: whole(),
   sinceMs: Type.Optional(moment()),
-  /** Exclusive. */
+  /** Exclusive upper bound. */
   untilMs: Type.Optional(moment()),
   search: Type.Optional(Type.String({ maxLength: MAX_SEARCH })),
-  /** A request id, or its beginning. */
+  /** A request id, or a prefix of one. */
   requestId: Type.Optional(Type.String({ maxLength: 128 })),
   versions: Type.Optional(listOf(whole(), 2)),
-  /** The oldest entries that match. Absent: the newest. */
+  /** Selects the oldest matching entries. Absent: the newest. */
   isForward: Type.Optional(Type.Boolean()),
 });
 export type LogSelection = Value<typeof LogSelection>;

@@ -83,7 +83,7 @@ export const Deployment = Type.Object({
 });
 export type Deployment = Value<typeof Deployment>;
 
-/** Whether a task, or the order to run one, is a web server. */
+/** Whether a task or a dispatch is for a web server. */
 export const isServer = ({ deployment }: { readonly deployment?: Deployment | undefined }): boolean =>
   deployment?.handler?.runtime === 'http';
 

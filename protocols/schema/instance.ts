@@ -96,11 +96,11 @@ export const FunctionUse = Type.Object({
   cpuShare: nullable(amount({ maximum: 0xffff })),
   /** The CPUs that its direct calls used recently. */
   cpus: amount({ maximum: 0xffff }),
-  /** Of one process. Null until it is measured. */
+  /** The memory of one process. Null until it is measured. */
   memoryBytes: nullable(whole()),
   /** The processes that CPU and memory make useful there, whatever its budget. Absent if it has only runs there. */
   processes: Type.Optional(whole({ minimum: 1, maximum: MAX_INSTANCES })),
-  /** Since the previous report. */
+  /** The samples taken since the previous report. */
   samples: listOf(CallSample, MAX_CALL_SAMPLES),
 });
 export type FunctionUse = Value<typeof FunctionUse>;

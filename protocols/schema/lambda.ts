@@ -22,7 +22,7 @@ export const LambdaVersion = Type.Object({
   description: Description,
   /** Replaces `description` in the published version, but not in $LATEST. */
   publishedAs: Type.Optional(Description),
-  /** As the client wrote it. */
+  /** The handler string, as the client wrote it. */
   handler: Type.Optional(name(128)),
   /** The secret variables that were set through this API. It returns no others. */
   variables: listOf(name(128), 256),

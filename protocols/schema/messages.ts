@@ -1,4 +1,4 @@
-/** What members, and nodes that want to be, ask each other on streams. */
+/** The requests and responses that members and joining nodes exchange over streams. */
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
@@ -41,13 +41,13 @@ import { ClusterKey, KeyId } from './secret.ts';
 import { TenantName } from './tenant.ts';
 import { TokenId } from './token.ts';
 
-/** Attempts that one node runs, or still has to report. */
+/** The most attempts that one node can be running or have left to report. */
 const MAX_HELD = 16_384;
 
 const message = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), ...properties });
 
-/** Short enough to stand in the sentence of whoever hears it. */
+/** The message is short enough for the receiver to embed it in an error of its own. */
 const Refused = message('refused', { code: name(64), message: sentence({ maxLength: 16_384 }) });
 
 export const NONCE_BYTES = 32;
@@ -55,11 +55,11 @@ const KEY_BYTES = 32;
 const SIGNATURE_BYTES = 64;
 const nonce = bytes(NONCE_BYTES, NONCE_BYTES);
 
-/** Whom a proof is of: who holds a join token, or who has the key of a peer id. */
+/** The subject of a proof: the holder of a join token, or of a peer id's private key. */
 export const Bearer = Type.Union([message('token', { id: TokenId }), message('peer', { id: NodeId })]);
 export type Bearer = Value<typeof Bearer>;
 
-/** What a bearer showed, with all that it takes to check it again (../proof). */
+/** A bearer's signature, with everything that another node needs to verify it (see ../proof). */
 export const ShownProof = Type.Object({
   bearer: Bearer,
   dialler: nonce,
@@ -69,14 +69,14 @@ export const ShownProof = Type.Object({
 export type ShownProof = Value<typeof ShownProof>;
 
 const MAX_CHUNKS = 1_000_000;
-/** A row of the tables can have megabytes; a frame holds no more than eight. */
+/** One row of a snapshot can have several megabytes, and a control frame is limited to 8 MiB. */
 const MAX_CHUNK_BYTES = 7 * 1024 ** 2;
-/** It names all voters and learners. */
+/** A checkpoint lists all voters and learners. */
 const MAX_CHECKPOINT_BYTES = 1024 ** 2;
 
 /**
- * The term of the master that gives a worker an order, or asks it. One of the version before doesn't say: it is known
- * by its connection alone.
+ * The term of the master that sends a request to a worker. Older masters omit it, and are identified only by their
+ * connection.
  */
 const order = { masterTerm: Type.Optional(Term) };
 
@@ -87,38 +87,38 @@ const applicant = { member: NewMember, featureLevel: Type.Optional(FeatureLevel)
 const ofTenant = { within: nullable(TenantName) };
 
 export const ControlRequest = Type.Union([
-  /** To the master: the sender, a member, has another address or name. */
+  /** To the master: the sending member's address or name has changed. */
   message('admit', { member: NewMember }),
-  /** To the master: commit this new member, which showed its proof to the sender. */
+  /** To the master: admit this new member, which has sent its proof to the sender. */
   message('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */
   message('started', StartedNotice.properties),
-  /** To the master: an attempt is over. */
+  /** To the master: an attempt has finished. */
   message('report', { report: AttemptReport }),
   /**
-   * To the master: an attempt was ended because the sender is being stopped. A master of a build before this can't read
-   * it, and finds out as it does of a node that is lost.
+   * To the master: the sender ended an attempt because it is shutting down. An older master cannot decode this, and
+   * finds out as it does when a node is lost.
    */
   message('given-back', Fence.properties),
-  /** To a worker. The term of a dispatch is of who assigned the run, perhaps an earlier master. */
+  /** To a worker. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
   message('dispatch', { dispatch: Dispatch, ...order }),
-  /** To a worker: end this attempt, which was assigned in `term`, or an older one of its run. */
+  /** To a worker: end this attempt, which was assigned in `term`, or any earlier attempt of its run. */
   message('cancel', { runId: RunId, attempt: Attempt, term: Type.Optional(Term), ...order }),
-  /** From the master of the term, to members that may become one: it will be used once a majority has it on disk. */
+  /** From the master to members that can become master: store this key. It is used once a majority has it on disk. */
   message('cluster-key-keep', { term: Term, key: ClusterKey }),
-  /** To a member that may become master, from another. */
+  /** Requests a cluster key. Both the sender and the receiver must be able to become master. */
   message('cluster-key-ask', { id: KeyId }),
-  /** A part of the state that its log begins with. `index`: of which entry; null: the latest. */
+  /** Requests one chunk of the receiver's snapshot at the log index `index`. Null selects the latest snapshot. */
   message('image', { index: nullable(whole()), chunk: whole({ maximum: MAX_CHUNKS }) }),
-  /** To a worker: what do you hold? */
+  /** To a worker: list the attempts that are running or not yet reported. */
   message('held', order),
-  /** To a worker: output so far of an attempt that runs. */
+  /** To a worker: return the output of a running attempt, from `offset` on. */
   message('output', { runId: RunId, attempt: Attempt, stream: OutputStream, offset: whole(), ...order }),
-  /** To any member, from the master: write so much into your log from now on. Older ones can't read it. */
+  /** From the master to any member: change the log level. Older versions cannot decode this. */
   message('log-level', { level: LogLevel, ...order }),
   /**
-   * To a process that is refused since another one with its key is older: that one says that it listens there. Newer
-   * than the others: sent only to who tells its start, and so knows it.
+   * To a process that is refused because an older process has the same key: the addresses of the older process. It is
+   * sent only to peers that report their start time, because older versions cannot decode it.
    */
   message('twin', { addresses: Addresses }),
   /** To the master, from a router. This and the following requests need the feature `instances`. */
@@ -152,17 +152,17 @@ export type ControlRequest = Value<typeof ControlRequest>;
 export const ControlResponse = Type.Union([
   message('ok', {}),
   message('not-master', { master: nullable(NodeId) }),
-  /** An expected refusal; `code` is of the request's own room, for example one of a dispatch. */
+  /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,
   message('cluster-key', { key: ClusterKey }),
-  /** `at`: where in the log, as `encodeCheckpoint` writes it; `bytes` of all `chunks` together. */
+  /** `at` is the snapshot's log position, from `encodeCheckpoint`. `bytes` is the total size of all chunks. */
   message('image', {
     at: bytes(MAX_CHECKPOINT_BYTES),
     chunks: whole({ maximum: MAX_CHUNKS }),
     bytes: whole(),
     chunk: bytes(MAX_CHUNK_BYTES),
   }),
-  /** `upMs`: for how long the daemon has run. Older versions don't tell. */
+  /** `upMs` is the daemon's uptime. Older versions omit it. */
   message('held', { attempts: listOf(HeldAttempt, MAX_HELD), upMs: Type.Optional(whole()) }),
   message('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
   message('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),
@@ -177,11 +177,11 @@ export type ControlResponse = Value<typeof ControlResponse>;
 
 const cluster = { clusterId: ClusterId, members: listOf(KnownPeer, MAX_MEMBERS) };
 
-/** What a peer that proved the token asks for. */
+/** The request that follows a successful proof of the token. */
 export const JoinRequest = Type.Union([
-  /** The dialler wants to become a member of the answerer's cluster. */
+  /** The dialler asks to join the responder's cluster. */
   message('join', applicant),
-  /** The dialler, a master, wants the answerer to leave its own, empty cluster and join the dialler's. */
+  /** The dialler, a master, asks the responder to leave its own empty cluster and join the dialler's. */
   message('invite', cluster),
 ]);
 export type JoinRequest = Value<typeof JoinRequest>;
@@ -193,7 +193,7 @@ export const JoinResponse = Type.Union([
 ]);
 export type JoinResponse = Value<typeof JoinResponse>;
 
-/** The largest file that a peer may announce: a TiB. */
+/** A peer may announce a blob of at most 1 TiB. */
 const size = whole({ maximum: 1024 ** 4 });
 
 export const BlobRequest = Type.Union([
@@ -203,45 +203,45 @@ export const BlobRequest = Type.Union([
 export type BlobRequest = Value<typeof BlobRequest>;
 
 export const BlobReply = Type.Union([
-  /** Push: send the bytes. Fetch: this many bytes follow. */
+  /** For a push: send the bytes now. For a fetch: `size` bytes follow. */
   message('proceed', { size }),
-  /** Push: it is on this node's disk. */
+  /** For a push: the blob is on the receiver's disk. */
   message('stored', {}),
   message('failure', { code: oneOf(['MISSING', 'MISMATCH', 'DISK', 'REFUSED']), message: sentence() }),
 ]);
 export type BlobReply = Value<typeof BlobReply>;
 
-/** Set by a member, which is known by its peer id; anyone else goes on to prove itself. */
+/** `member` is true for a member, which its peer id authenticates. Any other caller continues with a proof. */
 export const InspectRequest = Type.Object({ member: Type.Boolean() });
 
 export const ProofHello = Type.Object({
   nonce,
   purpose: name(32),
-  /** SHA-256 of the request that follows, or nothing. */
+  /** The SHA-256 of the request that follows. Empty if there is none. */
   about: bytes(KEY_BYTES),
-  /** Null: the dialler is a member that calls in who waits. */
+  /** Null if the dialler is a member that invites a waiting node. */
   bearer: nullable(Bearer),
 });
 export type ProofHello = Value<typeof ProofHello>;
-/** To who calls in: the token of the answerer, null: it has none. Else null. */
+/** For an invitation, `token` is the id of the responder's join token, if it has one. Otherwise it is null. */
 export const ProofChallenge = Type.Object({ nonce, token: nullable(TokenId) });
 const proof = bytes(SIGNATURE_BYTES, KEY_BYTES);
 export const ProofShown = Type.Object({ proof });
-/** Why the other end refused, or was refused. Nobody is `BANNED` by this version. */
+/** Why a proof was refused. This version never sends `BANNED`. */
 export const ProofRefusal = oneOf([
   'WRONG_TOKEN',
   'BANNED',
   'REVOKED',
   'EXPIRED',
   'USED_UP',
-  /** The answerer doesn't know yet what its cluster knows: ask again. */
+  /** The responder has not caught up with the cluster's state yet. The dialler should retry. */
   'NOT_READY',
-  /** Who was called in has no token, so it doesn't wait. */
+  /** The invited node has no join token, so it is not waiting for an invitation. */
   'NO_TOKEN',
 ]);
 export type ProofRefusal = Value<typeof ProofRefusal>;
 export const ProofVerdict = Type.Union([
-  /** The dialler was right: here is the answerer's own half. */
+  /** The dialler's proof was valid, and this is the responder's. */
   message('proof', { proof }),
   message('refusal', { code: ProofRefusal }),
 ]);

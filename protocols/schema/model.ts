@@ -2,7 +2,7 @@
 import Type from 'typebox';
 import { moment, NodeId, name, Sha256, type Value, whole } from './fields.ts';
 
-/** Of the weights that the program ships with. */
+/** The version number of the bundled weights. */
 export const SHIPPED_VERSION = 0;
 
 /** Every node computes predictions in plain JavaScript. Only training uses other backends. */
@@ -35,12 +35,12 @@ export const LearnedFrom = Type.Object(
   },
   { description: "The cluster's measurements at training time." },
 );
-/** Evidence of the cluster that sees the cache; when there is enough more, it is time for the next training. */
+/** The amount of cache measurements at the last training. The next training starts when it has grown enough. */
 export type LearnedFrom = Value<typeof LearnedFrom>;
 
 export const DroppedModel = Type.Object({
   base: whole({ description: 'The model version that training started from.' }),
-  /** Scores of `base` and of this, on the same held-out tasks. */
+  /** The scores of `base` and of the new model, on the same held-out tasks. */
   before: ModelScore,
   after: ModelScore,
   extent: TrainingExtent,
@@ -50,10 +50,10 @@ export const DroppedModel = Type.Object({
   node: NodeId,
   trainedAtMs: moment(),
 });
-/** Weights that were no better than those they came from. */
+/** A trained model that was discarded because it was no better than its base. */
 export type DroppedModel = Value<typeof DroppedModel>;
 
-/** A version before it has its number. */
+/** An accepted model that has no version number yet. */
 export const NewModel = Type.Object({
   sha256: Sha256,
   size: whole({ description: 'Bytes.' }),
@@ -65,5 +65,5 @@ export const ModelVersion = Type.Object({
   version: whole({ minimum: 1 }),
   ...NewModel.properties,
 });
-/** Weights that every node should use while it is the current one. */
+/** A numbered model. Every node uses the current version. */
 export type ModelVersion = Value<typeof ModelVersion>;

@@ -26,9 +26,9 @@ export const ImageMode = oneOf(['server', 'lambda', 'program'], {
 export type ImageMode = Value<typeof ImageMode>;
 
 const ImageLayer = Type.Object({
-  /** Of the uncompressed tar archive. */
+  /** The hash of the uncompressed tar archive. */
   diffId: Sha256,
-  /** Of the stored bytes. `docker save` before version 25 does not record it. */
+  /** The hash of the stored bytes. `docker save` before version 25 does not record it. */
   sha256: Type.Optional(Sha256),
   size: whole(),
   /** Its position in the task's file, if that is an image archive. */
@@ -64,7 +64,10 @@ export const Image = Type.Object({
   ),
   sha256: Sha256,
   variants: listOf(ImageVariant, 8),
-  /** Tells the tenant from a deleted one of the same name, whose layers may still be cached. Absent for the default tenant. */
+  /**
+   * Distinguishes the tenant from a deleted one of the same name, whose layers may still be cached. Absent for the
+   * default tenant.
+   */
   tenantCreatedAtMs: Type.Optional(moment()),
   /** The `handler` setting, which replaces the image's command. */
   handler: Type.Optional(name(1280)),

@@ -1,6 +1,6 @@
-/** Expected outcomes are values; exceptions are for broken promises. */
+/** Expected failures are returned as values. Exceptions are for violated invariants. */
 
-/** What came of something that may come to nothing. */
+/** The result of an operation that can fail. */
 export type Outcome<T, E> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: E };
@@ -8,7 +8,7 @@ export type Outcome<T, E> =
 export const succeed = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 export const fail = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
-/** What a client can be refused for, with the status of HTTP; `docs/errors.md` says what to do. */
+/** The API's error codes and their HTTP statuses. `docs/errors.md` gives the remedies. */
 export const FAILURE_STATUS = {
   BAD_REQUEST: 400,
   FORBIDDEN: 403,
@@ -17,17 +17,17 @@ export const FAILURE_STATUS = {
   /** Not 410: released clients expect 404 for a run that is no longer retained. */
   EXPIRED: 404,
   TOO_LARGE: 413,
-  /** Understood, but the program failed (a benchmark). */
+  /** The request was valid, but the program failed, as in a benchmark. */
   UNPROCESSABLE: 422,
   QUEUE_FULL: 429,
-  /** As the seed's README documents. */
+  /** The original fsched API documents this status. */
   WORKER_UNRESPONSIVE: 500,
   NO_MASTER: 503,
   UNAVAILABLE: 503,
   DISK_FULL: 507,
 } as const;
 
-/** A refusal that a client sees: `message` says what to do. */
+/** An error that is returned to a client. `message` includes the remedy. */
 export interface ApiFailure {
   readonly code: keyof typeof FAILURE_STATUS;
   readonly message: string;

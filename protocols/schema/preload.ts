@@ -9,7 +9,7 @@ export const PreloadRequest = Type.Object({
   taskId: TaskId,
   /** The version whose calls it takes over. It gets as many processes as that one has in use on the node. */
   replaces: Type.Optional(TaskId),
-  /** Time since the master began this load. An earlier failure is no answer to it. */
+  /** The time since the master began this load. A failure from before then is not reported. */
   elapsedMs: whole(),
 });
 export type PreloadRequest = Value<typeof PreloadRequest>;

@@ -7,7 +7,7 @@ import { TenantName } from './tenant.ts';
 
 export const MAX_LOGINS_PER_TENANT = 64;
 
-/** Opened: never in the log or on a disk. */
+/** Decrypted credentials, which are never written to the log or to disk. */
 export const RegistryCredentials = Type.Object({
   username: Type.String({
     pattern: '^[^:\\u0000-\\u001f\\u007f]{1,255}$',

@@ -1,6 +1,7 @@
 /**
- * Runs: what one needs, where it is, what came of it. `queued -> assigned -> running -> succeeded | failed | timed_out
- * | cancelled | lost`.
+ * Runs: their requirements, placement and results.
+ *
+ *     queued -> assigned -> running -> succeeded | failed | timed_out | cancelled | lost
  */
 
 import Type from 'typebox';
@@ -50,7 +51,7 @@ export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
 });
 export type Mode = Value<typeof Mode>;
 
-/** How runs end by what their worker says. */
+/** The terminal states that a worker can report. */
 const REPORTED_STATES = ['succeeded', 'failed', 'timed_out', 'cancelled'] as const;
 export const TERMINAL_STATES = [...REPORTED_STATES, 'lost'] as const;
 export const RUN_STATES = ['queued', 'assigned', 'running', ...TERMINAL_STATES] as const;
@@ -59,9 +60,8 @@ export const RunState = oneOf(RUN_STATES);
 export type RunState = Value<typeof RunState>;
 
 const terminal: ReadonlySet<RunState> = new Set(TERMINAL_STATES);
-/** Whether the run is over. */
 export const isTerminal = ({ state }: { readonly state: RunState }): boolean => terminal.has(state);
-/** Whether the run holds ways on a node. */
+/** Whether the run has ways allocated on a node. */
 export const isPlaced = ({ state }: { readonly state: RunState }): boolean =>
   state === 'assigned' || state === 'running';
 
@@ -117,7 +117,7 @@ const ProcessCensus = Type.Object({
   mostly: sentence({ description: 'Command of the process with the most cycles.' }),
   share: amount({ maximum: 1, description: "The busiest process's share of all cycles." }),
 });
-/** Counts are added up over all processes of a program, which may be more than it looks. */
+/** The processes that a measurement covers. Counts are summed over all of them, including unexpected children. */
 export type ProcessCensus = Value<typeof ProcessCensus>;
 
 export const Measurement = Type.Object(
@@ -153,7 +153,7 @@ export const Llc = Type.Object(
 );
 export type Llc = Value<typeof Llc>;
 
-/** Captured output: small ones travel in the record, large ones are files found by SHA-256. */
+/** Captured output. Small output is inline in the record, and large output is a blob. */
 export const Output = Type.Union([
   Type.Object({
     kind: Type.Literal('inline'),
@@ -182,7 +182,7 @@ export const ProgramUsage = Type.Object(
 );
 export type ProgramUsage = Value<typeof ProgramUsage>;
 
-/** What is said of an execution beside its output. */
+/** The fields of an execution's result, apart from its output. */
 export const executed = {
   pid: nullable(whole({ maximum: 0x7fff_ffff })),
   exitStatus: whole({
@@ -192,13 +192,13 @@ export const executed = {
   signal: nullable(name(32)),
   executionTimeNs: whole({ description: 'Wall time of the program.' }),
   measurement: nullable(Measurement),
-  /** When its directory, file, user and ways stood ready. Older versions do not tell; nor is it of what never started. */
+  /** When its directory, file, user and ways were ready. Absent if it never started, and from older versions. */
   preparedAtMs: Type.Optional(moment()),
-  /** Older versions do not tell. */
+  /** Older versions omit it. */
   warm: Type.Optional(Type.Boolean({ description: 'Whether the run used a pre-started process.' })),
-  /** When the program began; it ended `executionTimeNs` later. */
+  /** When the program started. It ended `executionTimeNs` later. */
   startedAtMs: moment(),
-  /** Null: nobody counted. Older versions do not tell. */
+  /** Null if usage was not measured. Older versions omit it. */
   usage: Type.Optional(nullable(ProgramUsage)),
   cpus: Cpus,
   enforcement: Enforcement,
@@ -212,7 +212,7 @@ export const executed = {
   ),
   isolation: nullable(Isolation),
   llc: nullable(Llc),
-  /** Other runs in its LLC domain, on average over its time. Older versions do not tell. */
+  /** The average number of other runs in its LLC domain while it ran. Older versions omit it. */
   neighbours: Type.Optional(amount({ maximum: 0xffff })),
   usualWays: Type.Optional(
     whole({
@@ -293,14 +293,14 @@ export const Assignment = Type.Object({
 /** Where a run is placed. `term` and `attempt` fence it. */
 export type Assignment = Value<typeof Assignment>;
 
-/** Ids of all that have to be over first. */
+/** The ids of the runs that must finish first. */
 export const runsBefore = (after: RunOptions['after']): readonly string[] =>
   after === undefined ? [] : [after.runId, ...(after.others ?? [])];
 
-/** Of a second attempt at another run, which that is. */
+/** Identifies the run that a speculative attempt duplicates. */
 const RivalOf = Type.Object({
   runId: RunId,
-  /** What the first attempt was expected to take. */
+  /** The expected duration of the original attempt. */
   expectedMs: whole(),
 });
 
@@ -309,30 +309,32 @@ export const RunSpec = Type.Object({
   taskId: TaskId,
   command: Command,
   inputSize: InputSize,
-  /** JSON for standard input and FSCHED_PARAMETERS, as its client wrote it; null: neither is given. */
+  /** JSON for standard input and FSCHED_PARAMETERS, as the client wrote it. Null: the program gets neither. */
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
-  /** What `parameters` were, once the run is over: nobody runs them again, and ten thousand runs keep theirs. */
+  /** Replaces `parameters` when the run finishes, because thousands of retained runs would otherwise keep theirs. */
   droppedParameters: nullable(Type.Object({ bytes: whole(), sha256: Sha256 })),
-  /** Beside the task's, which give way to those of the same name. */
+  /** The run's own secrets. They override the task's secrets of the same name. */
   secrets: SealedSecrets,
   purpose: oneOf(['run', 'benchmark', 'build']),
   mode: Mode,
-  /** Ways wanted; clamped to the largest domain at placement. */
+  /** The requested ways. Placement clamps them to the largest domain. */
   ways: Ways,
   choice: nullable(RunChoice),
-  /** Where it must run, since a benchmark stays on one domain; null: anywhere. */
+  /** The domain on which it must run, because a benchmark stays on one domain. Null: any. */
   pinnedTo: nullable(Type.Object({ node: NodeId, domain: DomainId })),
-  /** Whether it gains from cache; if not it belongs into the shared pool, and counts for its share of it. */
+  /**
+   * Whether it benefits from dedicated cache. If not, it uses the shared pool and is charged its share of the pool.
+   */
   sensitive: Type.Boolean(),
   /**
-   * No slowdown was promised to it: when there are too few ways for all it leaves its own to others, and shares with all
-   * who do so. Absent: its ways are its own.
+   * Marks a best-effort run, which has no slowdown guarantee. When ways are scarce, it gives up its own and shares
+   * with the other best-effort runs. Absent: its ways are dedicated.
    */
   yields: Type.Optional(Type.Literal(true)),
-  /** Null: not measured. `ways` above stays what is reserved. */
+  /** How to profile the run, or null. This does not change the reservation, which is `ways`. */
   measure: nullable(Measure),
   timeLimitMs: TimeLimitMs,
-  /** Absent: the default one, as in older versions. */
+  /** Absent for the default tenant, and in runs from older versions. */
   tenant: Type.Optional(TenantName),
   ...RunOptions.properties,
   /** Identifies `after.others` once they are dropped. Needs the feature `runOptions`. */
@@ -352,16 +354,16 @@ export const RunSpec = Type.Object({
   /** The array item that the run executes. Needs the feature `arrays`. */
   array: Type.Optional(Type.Object({ id: name(128), index: whole() })),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
-  /** What its client asked for it within. Absent: nobody said. */
+  /** The trace context of the request that submitted the run, if it had one. */
   traceparent: Type.Optional(TraceParent),
   createdAtMs: moment(),
 });
-/** What a run needs; fixed when it is accepted. */
+/** A run's requirements, which are fixed when it is accepted. */
 export type RunSpec = Value<typeof RunSpec>;
 
-/** After so many nodes that could not start it, it is taken to be the run's own fault. */
+/** When this many nodes have failed to start a run, the run itself is considered faulty. */
 export const MAX_UNFIT = 3;
-/** After so many attempts that came to nothing a run is `lost`. */
+/** A run becomes `lost` after this many attempts without a result. */
 export const MAX_ATTEMPTS = 5;
 /** The most finished runs that are kept at feature level 1, which has no archive. */
 export const MAX_KEPT_RUNS = 10_000;
@@ -369,18 +371,18 @@ export const MAX_KEPT_RUNS = 10_000;
 export const Rival = Type.Object({
   runId: RunId,
   node: NodeId,
-  /** For so long the first attempt had had its place by then. */
+  /** How long the original attempt had been placed when this one was created. */
   afterMs: whole(),
   expectedMs: whole(),
-  /** What became of it while the first attempt went on. Absent: it goes on too, or ended with that. */
+  /** Its final state, if it ended before the original attempt. Absent if it is running or ended with the original. */
   ended: Type.Optional(RunState),
-  /** The first attempt, once the second has given the result. */
+  /** The original attempt's assignment, if the speculative attempt produced the result. */
   beaten: Type.Optional(Assignment),
 });
-/** A second attempt at a run that took much longer than was expected. */
+/** A speculative attempt of a run that is taking much longer than expected. */
 export type Rival = Value<typeof Rival>;
 
-/** More than retries, lost attempts and excused attempts can add up to. */
+/** This exceeds the largest possible sum of retries, lost attempts and uncounted attempts. */
 export const MAX_EARLIER_ATTEMPTS = 128;
 export const MAX_ATTEMPT_ERROR = 2048;
 
@@ -412,19 +414,19 @@ export const Run = Type.Object({
   state: RunState,
   /** The current or last placement. */
   assignment: nullable(Assignment),
-  /** How many attempts were ever assigned. */
+  /** The number of attempts that have been assigned. */
   attempts: Attempt,
-  /** Those of them that don't count, because their nodes were stopped politely. Absent: none. */
+  /** The attempts that do not count, because their nodes shut down gracefully. Absent: 0. */
   excused: Type.Optional(Attempt),
-  /** Those whose program failed and was tried again. Absent: none. */
+  /** The attempts whose program failed and was retried. Absent: 0. */
   retried: Type.Optional(Attempt),
-  /** Until then it waits for its next attempt. Absent: it had to wait for none. */
+  /** The earliest time of the next attempt. Absent if the run has had no backoff. */
   notBeforeMs: Type.Optional(moment()),
-  /** Nodes that could not start it. Absent: none. */
+  /** The nodes that could not start the run. Absent if there are none. */
   unfit: Type.Optional(listOf(NodeId, MAX_UNFIT)),
-  /** Nodes that died soon after it had started there, each once. Absent: none. */
+  /** The distinct nodes that died soon after the run had started there. Absent if there are none. */
   deaths: Type.Optional(listOf(NodeId, MAX_ATTEMPTS)),
-  /** Absent: there was none. */
+  /** The run's speculative attempt, if it had one. */
   rival: Type.Optional(Rival),
   /** Oldest first. Absent if there are none, and at feature level 1. */
   earlierAttempts: Type.Optional(listOf(EarlierAttempt, MAX_EARLIER_ATTEMPTS)),
@@ -446,10 +448,10 @@ export const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence
 export const outputFiles = ({ spec, result }: Run): readonly RunFile[] =>
   spec.build === undefined ? (result?.files ?? []) : [];
 
-/** The time of one run that succeeded, as evidence of how its task behaves. */
+/** The duration of one successful run, used as evidence for predictions. */
 export const RunTime = Type.Object({
   seconds: amount(),
-  /** Ways that it was lent; whether they were held says `enforcement`. */
+  /** The allocated ways. `enforcement` says whether they were enforced. */
   ways: Ways,
   llc: Llc,
   enforcement: Enforcement,

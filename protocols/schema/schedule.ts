@@ -1,4 +1,4 @@
-/** Schedules: a function that is run by the clock, and how far that has come. */
+/** Schedules, which run a function periodically, and their progress. */
 import Type from 'typebox';
 import {
   FunctionName,
@@ -21,7 +21,7 @@ export const ScheduleId = id('schedule');
 
 export const ScheduleName = handle('schedule');
 
-/** Each schedule keeps its parameters in the tables of all nodes for as long as there is one. */
+/** The limit is small because every node keeps the parameters in memory for as long as the schedule exists. */
 export const MAX_SCHEDULED_PARAMETERS_BYTES = 16 * 1024;
 
 export const Missed = oneOf(['skip', 'once', 'all'], {
@@ -35,7 +35,7 @@ export const Overlap = oneOf(['allow', 'skip'], {
 });
 
 export const Schedule = Type.Object({
-  /** Of this one: another that is made later may have the same name. */
+  /** Distinguishes the schedule from a later one with the same name. */
   id: ScheduleId,
   name: ScheduleName,
   functionName: FunctionName,
@@ -52,7 +52,7 @@ export const Schedule = Type.Object({
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
   /** Each run gets EventBridge's scheduled event instead of `parameters`. Needs the feature `projects`. */
   eventBridge: Type.Optional(Type.Literal(true)),
-  /** Null: the default. */
+  /** Null: the default applies. */
   maxSlowdown: nullable(MaxSlowdown),
   /** Absent: the time limit of the function. */
   timeLimitMs: Type.Optional(TimeLimitMs),
@@ -62,7 +62,7 @@ export const Schedule = Type.Object({
   overlap: Overlap,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the schedule.' }),
-  /** Whose function it is. Absent: the default one. */
+  /** The tenant that owns the function. Absent for the default tenant. */
   tenant: Type.Optional(TenantName),
   /** The name must be unique in its tenant only (feature `tenantNames`). Absent: in the whole cluster. */
   tenantScoped: Type.Optional(Type.Literal(true)),
@@ -72,20 +72,20 @@ export type Schedule = Value<typeof Schedule>;
 export const ScheduleState = Type.Object({
   schedule: Schedule,
   paused: Type.Boolean(),
-  /** Every time until then is settled: it has its run, or never gets one. It never goes back. */
+  /** Every occurrence up to this time is settled: it has a run, or will never get one. This never decreases. */
   settledAtMs: moment(),
   lastRun: nullable(Type.Object({ runId: RunId, dueAtMs: moment() })),
   lastSkipped: nullable(Type.Object({ dueAtMs: moment(), reason: sentence() })),
 });
 export type ScheduleState = Value<typeof ScheduleState>;
 
-/** Begins the keys of runs that schedules make. No client can send it: what comes in a header is ASCII. */
+/** The prefix of the idempotency keys of scheduled runs. Clients cannot send it, because header values are ASCII. */
 const MARK = '⏱';
 
-/** The Idempotency-Key of the run for one due time. */
+/** The idempotency key of the run for one occurrence. */
 export const keyOfDue = (scheduleId: string, dueAtMs: number): string => `${MARK} ${scheduleId} ${dueAtMs}`;
 
-/** Null for the key of a client. */
+/** Parses the key of a scheduled run. Returns null for a client's key. */
 export function dueOfKey(key: string): { readonly scheduleId: string; readonly dueAtMs: number } | null {
   const [mark, scheduleId, dueAtMs] = key.split(' ', 3);
   if (mark !== MARK || scheduleId === undefined) return null;

@@ -1,10 +1,10 @@
-/** Secrets of functions: as they are handed in and out, as the log keeps them, and the key that they are sealed under. */
+/** Function secrets: their plaintext form, their sealed form in the log, and the cluster key that seals them. */
 import Type from 'typebox';
 import { bytes, listOf, nullable, type Value, whole } from './fields.ts';
 
-/** Of each. */
+/** The limit for one secret. */
 export const MAX_SECRET_BYTES = 64 * 1024;
-/** Of all of a task, or of a run: they travel in the log, which every voter keeps. */
+/** The limit for all secrets of a task or a run, which are replicated in the log. */
 export const MAX_SECRETS_BYTES = 256 * 1024;
 export const MAX_SECRETS = 32;
 
@@ -33,23 +33,23 @@ export const variableOf = (secretName: string): string | null =>
   secretName.startsWith(VARIABLE_PREFIX) ? secretName.slice(VARIABLE_PREFIX.length) : null;
 
 export const Secret = Type.Object({ name: StoredName, value: bytes(MAX_SECRET_BYTES) });
-/** On its way to a program; never in the log, on a disk, or shown to anybody. */
+/** A decrypted secret on its way to a program. It is never written to the log or to disk, and never displayed. */
 export type Secret = Value<typeof Secret>;
 
 export const KEY_BYTES = 32;
-/** Never in the log either: only its id is. */
+/** The key is never written to the log; only its id is. */
 export const ClusterKey = bytes(KEY_BYTES, KEY_BYTES);
 
-/** It follows from the key, so that no other key can be taken for it. */
+/** The id is derived from the key, so no other key can match it. */
 export const KeyId = Type.String({ pattern: '^[0-9a-f]{32}$', 'x-expected': 'the id of a cluster key' });
 export type KeyId = Value<typeof KeyId>;
 
 const SealedSecret = Type.Object({
   name: StoredName,
   size: whole({ maximum: MAX_SECRET_BYTES }),
-  /** `box`: nonce, tag and ciphertext in base64. Null: of a run that is over, which nobody runs again. */
+  /** `box` is the nonce, tag and ciphertext in base64. Null once the run has finished and no longer needs it. */
   sealed: nullable(Type.Object({ keyId: KeyId, box: Type.String({ maxLength: 2 * MAX_SECRET_BYTES }) })),
 });
-/** As the log and the tables keep it. It opens only for the task or run that it was sealed for. */
+/** A secret as the log and the state store it. It can be decrypted only for the task or run that it was sealed for. */
 export type SealedSecret = Value<typeof SealedSecret>;
 export const SealedSecrets = listOf(SealedSecret, MAX_SECRETS + MAX_SECRET_VARIABLES);

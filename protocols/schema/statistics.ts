@@ -1,10 +1,10 @@
-/** Means and spreads. Those by order a few wild values can't spoil. */
+/** The mean, and robust statistics that a few outliers do not distort. */
 
-/** NaN without values. */
+/** Returns NaN for an empty list. */
 export const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
-/** NaN without values. */
+/** Returns NaN for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((left, right) => left - right);
   const middle = sorted.length >> 1;
@@ -13,18 +13,18 @@ export function median(values: readonly number[]): number {
   return ((sorted[middle - 1] ?? Number.NaN) + upper) / 2;
 }
 
-/** Of a normal distribution the median absolute deviation times this is the standard deviation. */
+/** For a normal distribution, the standard deviation is this multiple of the median absolute deviation. */
 const NORMAL = 1.4826;
-/** And this many standard deviations wide is its middle half. */
+/** The interquartile range of a normal distribution, in standard deviations. */
 const NORMAL_QUARTILES = 1.349;
 
-/** A standard deviation by the median absolute deviation; 0 for a single value. */
+/** Estimates the standard deviation from the median absolute deviation. Returns 0 for a single value. */
 export function spread(values: readonly number[]): number {
   const centre = median(values);
   return NORMAL * median(values.map((value) => Math.abs(value - centre)));
 }
 
-/** The same by the middle half of the values: it sees two clusters where the deviation from the median may see one. */
+/** Estimates the standard deviation from the interquartile range. It detects two clusters that `spread` can miss. */
 export function quartileSpread(values: readonly number[]): number {
   const sorted = [...values].sort((left, right) => left - right);
   const at = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? Number.NaN;

@@ -1,4 +1,4 @@
-/** Tasks and what was measured of them. */
+/** Tasks and their cache profiles. */
 
 import Type from 'typebox';
 import {
@@ -44,7 +44,7 @@ export const ArchivePath = Type.String({
   'x-expected': 'the path of a file in the archive, such as src/main.py',
 });
 
-/** Of all variables of a task, with their names: they travel in the log, and with each run. */
+/** The limit for all variables of a task, including their names. They are in the log and in every dispatch. */
 export const MAX_VARIABLES_BYTES = 32 * 1024;
 export const VARIABLE_RULE = 'only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_';
 export const Variable = Type.Object({
@@ -59,7 +59,7 @@ export const Variable = Type.Object({
   }),
 });
 export type Variable = Value<typeof Variable>;
-/** In the order of their names. */
+/** Sorted by name. */
 export const Variables = listOf(Variable, 256);
 
 const MOST_RUNNING = 1_000_000;
@@ -82,21 +82,21 @@ export const Task = Type.Object(
     sha256: Sha256,
     size: whole({ description: 'Bytes.' }),
     command: nullable(Command),
-    /** Absent: it is the file itself that is started, and no archive to unpack. */
+    /** The program to start in the archive. Absent if the file itself is the program. */
     entry: Type.Optional(ArchivePath),
-    /** Absent: it has no variables of its own. */
+    /** Absent if the task has no environment variables. */
     environment: Type.Optional(Variables),
-    /** Sealed anew when the key changes; all else stays as it is. */
+    /** Resealed when the cluster key changes. */
     secrets: SealedSecrets,
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
-    /** Of its runs, unless they say otherwise. */
+    /** The default resource needs of its runs. */
     needs: Type.Optional(Needs),
-    /** The same for all tasks of one name. Absent: as many as there is room for. */
+    /** The concurrency limit, which all versions of a function share. Absent: only capacity limits the runs. */
     maxRunning: Type.Optional(MaxRunning),
-    /** Absent: the default one. */
+    /** Absent for the default tenant. */
     tenant: Type.Optional(TenantName),
-    /** Absent: one more than that of the task before it with this name, or 1. */
+    /** Absent: one more than the version of the previous task with this name, or 1. */
     version: Type.Optional(TaskVersion),
     deployment: Type.Optional(Deployment),
     settings: Type.Optional(FunctionSettings),
@@ -108,7 +108,7 @@ export const Task = Type.Object(
 );
 export type Task = Value<typeof Task>;
 
-/** The instruments, the best first: this is what `auto` takes. `wallclock` says nothing about cache. */
+/** The profilers in the order in which `auto` prefers them. `wallclock` gives no information about the cache. */
 export const PROFILERS = ['resctrl', 'cachegrind', 'wallclock'] as const;
 export const ProfilerName = oneOf(PROFILERS, { description: 'Measurement method.' });
 export type ProfilerName = Value<typeof ProfilerName>;

@@ -1,11 +1,11 @@
 /**
- * Tenants: who shares the cluster. Each task, run and token belongs to one. `acme.web` is a part of `acme`: it has its
- * share of what acme has, and counts for what acme may have.
+ * Tenants share the cluster, and each task, run and token belongs to one. `acme.web` is a sub-tenant of `acme`: it
+ * gets a part of acme's share, and its usage counts towards acme's limits.
  */
 import Type from 'typebox';
 import { moment, nullable, type Value, whole } from './fields.ts';
 
-/** Whose everything is that names no other. It is there without having been made. */
+/** The owner of everything that names no tenant. It exists without being created. */
 export const DEFAULT_TENANT = 'default';
 
 export const TenantName = Type.String({
@@ -64,14 +64,14 @@ export const NO_LIMITS: TenantLimits = {
   storedBytes: null,
 };
 
-/** What the runs of a tenant that are over had. */
+/** The accumulated usage of a tenant's finished runs and direct calls. */
 export const TenantAccount = Type.Object({
   name: TenantName,
   runs: whole({ description: 'Number of finished runs.' }),
   wayMs: whole({ description: 'Cache usage, in ways times milliseconds.' }),
-  /** Since the epoch, in UTC. */
+  /** Days since the Unix epoch, in UTC. */
   day: whole(),
-  /** Of those, on that day. */
+  /** The part of `wayMs` that was used on `day`. */
   wayMsOfDay: whole(),
   /** Direct invocations and their handler time. Absent before the first. */
   calls: Type.Optional(whole()),
@@ -81,12 +81,12 @@ export type TenantAccount = Value<typeof TenantAccount>;
 
 export const tenantOf = ({ tenant = DEFAULT_TENANT }: { readonly tenant?: string }): string => tenant;
 
-/** `acme` and `acme.web` of `acme.web`: whose limits hold for it. */
+/** The tenants whose limits apply to `name`: for `acme.web`, these are `acme` and `acme.web`. */
 export function lineageOf(name: string): readonly string[] {
   const parts = name.split('.');
   return parts.map((_, index) => parts.slice(0, index + 1).join('.'));
 }
 
-/** Whether one is the other, or a part of it. */
+/** Whether the first tenant is the second, or one of its sub-tenants. */
 export const isWithin = (name: string, whole: string): boolean =>
   name === whole || name.startsWith(`${whole}.`);

@@ -1,6 +1,6 @@
 /**
- * Tokens, as the cluster keeps them. A join token lets nodes in, an API token lets people (and their programs) ask.
- * Both are texts that whoever made them was shown once (see `tokenFault`); their ids and keys follow from them.
+ * Tokens as the cluster stores them. A join token admits nodes, and an API token authorizes REST requests. A token's
+ * text is shown once, to its creator. Its id and keys are derived from that text.
  */
 import Type from 'typebox';
 import { bytes, moment, name, nullable, oneOf, Sha256, type Value, whole } from './fields.ts';
@@ -8,7 +8,7 @@ import { TenantName } from './tenant.ts';
 
 const MIN_CHARACTERS = 16;
 
-/** What a text holds that makes it no token, as the end of a sentence; null: nothing. One of the API crosses in a header. */
+/** Returns why a text is not a valid token, as the end of a sentence, or null. An API token must fit in a header. */
 export function tokenFault(kind: 'api' | 'join', text: string): string | null {
   if (text.length < MIN_CHARACTERS)
     return `${text.length} characters: a token needs at least ${MIN_CHARACTERS}`;
@@ -25,13 +25,13 @@ export const TokenId = Type.String({
 });
 export type TokenId = Value<typeof TokenId>;
 
-/** What a member may become: `voter` may vote when there is room, `worker` never does. */
+/** A `voter` gets a vote when the cluster needs another voter. A `worker` never does. */
 export const MemberRole = oneOf(['voter', 'worker'], {
   description: 'voter: can vote and become master. worker: executes runs and never votes.',
 });
 export type MemberRole = Value<typeof MemberRole>;
 
-/** Each includes those before it. */
+/** Each scope includes those before it. */
 export const SCOPES = ['read', 'submit', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
@@ -40,7 +40,7 @@ export const Scope = oneOf(SCOPES, {
 export type Scope = Value<typeof Scope>;
 
 const KEY_BYTES = 32;
-/** Who made it: a name for people. */
+/** A display name for the caller. */
 const Maker = name(255, { description: 'The caller that performed the action.' });
 
 const common = {
@@ -48,17 +48,19 @@ const common = {
   name: name(64, { description: 'Display name of the token.' }),
   createdAtMs: moment(),
   createdBy: Maker,
-  /** Null: never. */
+  /** Null if the token never expires. */
   expiresAtMs: nullable(moment()),
   revokedAtMs: nullable(moment()),
 };
 
 export const JoinToken = Type.Object({
   ...common,
-  /** Ed25519 public key that its bearer's signature is checked by: it follows from the token, which can't be had from it. */
+  /**
+   * The Ed25519 public key that verifies the holder's signature. It is derived from the token and does not reveal it.
+   */
   key: bytes(KEY_BYTES, KEY_BYTES),
   role: MemberRole,
-  /** How many nodes it may let in; null: any number. */
+  /** The number of nodes that the token can admit. Null: unlimited. */
   uses: nullable(whole({ minimum: 1 })),
   used: whole(),
 });
@@ -80,24 +82,24 @@ export const ApiToken = Type.Object({
   ...common,
   sha256: Sha256,
   scope: Scope,
-  /** Absent: of all. */
+  /** The tenant that the token is bound to. Absent: it is valid for all tenants. */
   tenant: Type.Optional(TenantName),
   accessKey: Type.Optional(AccessKeyVerifier),
 });
 export type ApiToken = Value<typeof ApiToken>;
 
-/** Whether it still does what it is for. */
+/** Only an `active` token is accepted. */
 export const TOKEN_STATES = ['active', 'used_up', 'expired', 'revoked'] as const;
 export type TokenState = (typeof TOKEN_STATES)[number];
 
-/** Characters. */
+/** The length limit of an audit subject, in characters. */
 export const MAX_SUBJECT = 512;
 
-/** What somebody did who may operate or administer; it is committed before it is done. */
+/** An action with the scope `operate` or `admin`. The entry is committed before the action is executed. */
 export const AuditEntry = Type.Object({
   atMs: moment(),
   who: Maker,
-  /** Null: no token, but a trusted user of the node's machine, or the node itself. */
+  /** Null if the caller had no token: a trusted local user, or the node itself. */
   tokenId: nullable(TokenId),
   node: name(128, { description: 'Peer id of the node that received the request.' }),
   action: name(128, { description: 'The action, such as `DELETE /cluster/workers/:id`.' }),

@@ -1,4 +1,4 @@
-/** Traces as W3C has them (https://www.w3.org/TR/trace-context/): a place in the tree of all that one thing caused. */
+/** W3C trace context (https://www.w3.org/TR/trace-context/), which identifies one span of a distributed trace. */
 import Type from 'typebox';
 import type { Value } from './fields.ts';
 
@@ -11,7 +11,9 @@ export type TraceParent = Value<typeof TraceParent>;
 
 const HEADER = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
 
-/** What a header or a variable says; null: nothing that counts. Later versions begin as this one does. */
+/**
+ * Parses a header or variable, and returns null if it is invalid. Later format versions start with the same fields.
+ */
 export function readTraceParent(text: unknown): TraceParent | null {
   const [, version, trace, span, flags, more] = (typeof text === 'string' && HEADER.exec(text.trim())) || [];
   if (trace === undefined || (version === '00' && more !== undefined)) return null;
@@ -20,5 +22,5 @@ export function readTraceParent(text: unknown): TraceParent | null {
 
 export const traceIdOf = (at: TraceParent): string => at.slice(3, 35);
 export const spanIdOf = (at: TraceParent): string => at.slice(36, 52);
-/** Whether it is told of. */
+/** Whether the trace's `sampled` flag is set, so that its spans are exported. */
 export const isSampled = (at: TraceParent): boolean => (Number.parseInt(at.slice(53), 16) & 1) === 1;

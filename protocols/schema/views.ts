@@ -1,4 +1,4 @@
-/** What a node tells of itself and of its cluster, to people: over REST, and by `fsched inspect`. */
+/** A node's view of itself and of its cluster, as REST and `fsched inspect` show it. */
 
 import Type from 'typebox';
 import { HeldAttempt } from './attempt.ts';
@@ -38,7 +38,7 @@ export const DomainView = Type.Object({
   ...DomainCapacity.properties,
   runs: Type.Array(RunShare),
 });
-/** One LLC domain with the runs that are there. */
+/** One LLC domain and its runs. */
 export type DomainView = Value<typeof DomainView>;
 
 export const CapacityView = Type.Object({
@@ -47,7 +47,7 @@ export const CapacityView = Type.Object({
   labels: Type.Optional(NodeLabels),
   domains: listOf(DomainView, MAX_DOMAINS),
 });
-/** A node's capacity with its runs where they are. */
+/** A node's capacity, with its runs grouped by LLC domain. */
 export type CapacityView = Value<typeof CapacityView>;
 
 export const MemberView = Type.Object({
@@ -62,7 +62,7 @@ export const MemberView = Type.Object({
     amount({ description: "Time since the member's last heartbeat. Null if there was none." }),
   ),
   capacity: nullable(CapacityView),
-  /** What follows older versions do not tell. */
+  /** Older versions omit this field and the following ones. */
   drained: Type.Optional(
     Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   ),
@@ -99,7 +99,7 @@ const ConsensusView = Type.Object({
   lastIndex: whole(),
   configuration: Type.Object({ voters: Type.Array(NodeId), learners: Type.Array(NodeId) }),
 });
-/** How consensus stands on one node. */
+/** The Raft state of one node. */
 export type ConsensusView = Value<typeof ConsensusView>;
 
 export const ClusterView = Type.Object({
@@ -143,12 +143,12 @@ const PeerView = Type.Object({
     sentence({ description: 'Remote address of the open connection. Null if not connected.' }),
   ),
   rttMs: nullable(amount()),
-  /** Clock.monotonicMs() of the last byte of protocol or gossip heard from it; null: never. */
+  /** The monotonic time of the last protocol or gossip byte from the peer. Null if none has arrived. */
   lastHeardAtMs: nullable(amount()),
-  /** Dials since the connection was lost, and when (monotonic) the next is due; null while connected. */
+  /** The dials since the connection was lost, and the monotonic time of the next. Null while connected. */
   redial: nullable(Type.Object({ attempts: whole(), nextAtMs: amount() })),
 });
-/** Another member as the mesh of this node sees it. */
+/** The state of this node's connection to another member. */
 export type PeerView = Value<typeof PeerView>;
 
 const { sequence: ___, ...ownNotice } = CapacityNotice.properties;
@@ -177,5 +177,5 @@ export const Inspection = Type.Object({
   }),
   tables: Type.Object({ versions: TableVersions, fingerprint: sentence() }),
 });
-/** One node's own view, with or without a master. */
+/** One node's own view, which is available even without a master. */
 export type Inspection = Value<typeof Inspection>;

@@ -1,4 +1,4 @@
-/** Webhooks: who is told of runs that are over, and of which that is still due. */
+/** Webhooks, which receive an event for each finished run, and their undelivered events. */
 import Type from 'typebox';
 import {
   FunctionName,
@@ -29,7 +29,7 @@ export const Webhook = Type.Object({
     ...FunctionName,
     description: 'The function whose runs the webhook receives. Null for all functions.',
   }),
-  /** One: what its events are signed by. */
+  /** The single secret with which its events are signed. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the schedule.' }),

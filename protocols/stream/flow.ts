@@ -5,7 +5,7 @@
  * node/runtimes/javascript/response-stream.ts and node/runtimes/provided/bridge.h have the same numbers.
  */
 
-/** A sender waits while this much is unacknowledged. */
+/** A sender waits while this many bytes are unacknowledged. */
 export const WINDOW_BYTES = 256 * 1024;
 export const MAX_CHUNK_BYTES = 64 * 1024;
 /** A chunk counts for its bookkeeping too, or a window of one-byte chunks would take a hundred megabytes. */
@@ -25,7 +25,7 @@ export class SendWindow {
     this.#send = send;
   }
 
-  /** Sends all of it. False: wait until `acknowledge` returns true. */
+  /** Always sends all the bytes. If it returns false, the caller must wait until `acknowledge` returns true. */
   write(bytes: Uint8Array): boolean {
     for (const chunk of chunksOf(bytes)) {
       this.#unacknowledged += costOf(chunk);

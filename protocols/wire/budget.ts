@@ -1,4 +1,4 @@
-/** Bytes that wait in memory for the rest of their frames, counted over all streams of one peer. */
+/** Limits the bytes of incomplete frames that are buffered in memory, over all streams of one peer. */
 export class ByteBudget {
   readonly #limit: number;
   #held = 0;
@@ -11,7 +11,7 @@ export class ByteBudget {
     return this.#held;
   }
 
-  /** False when it would be too much; then nothing is counted. */
+  /** Reserves `count` bytes. Returns false, and reserves nothing, if that would exceed the limit. */
   take(count: number): boolean {
     if (this.#held + count > this.#limit) return false;
     this.#held += count;

@@ -1,4 +1,4 @@
-/** Messages as bytes: CBOR (RFC 8949), checked by their schema on both ends. */
+/** Encodes messages as CBOR (RFC 8949). Both the sender and the receiver validate them against their schema. */
 import type { Stream } from '@libp2p/interface';
 import { decode as decodeCbor, encode as encodeCbor, Tokenizer } from 'cborg';
 import type { TSchema } from 'typebox';
@@ -8,7 +8,7 @@ import { WireError } from './error.ts';
 import type { StreamReader } from './reader.ts';
 import { writeFrame } from './writer.ts';
 
-/** A number is a number, and a map has each key once: everything else is a fault, or a trick. */
+/** Accepts only finite numbers, definite lengths and unique map keys. Anything else is a bug or an attack. */
 const STRICT = {
   strict: true,
   allowIndefinite: false,
@@ -20,8 +20,8 @@ const STRICT = {
 } as const;
 
 /**
- * Values in one message. Without a bound a few megabytes of empty maps, under a key that nobody knows, would hold the
- * event loop for seconds.
+ * The most values in one message. Without this limit, a few megabytes of empty maps under an unknown key would block
+ * the event loop for seconds.
  */
 const MAX_VALUES = 250_000;
 
@@ -34,20 +34,20 @@ class CountingTokenizer extends Tokenizer {
   }
 }
 
-/** @throws WireError MALFORMED when the value doesn't fit its own schema, so that nobody else has to find out */
+/** @throws WireError MALFORMED if the value fails its schema, so that the sender finds the bug and not the receiver */
 export function encode<S extends TSchema>(schema: S, value: Value<S>): Uint8Array {
   if (!isValid(schema, value)) throw new WireError('MALFORMED', explain(schema, value));
   return encodeCbor(value, { ignoreUndefinedProperties: true });
 }
 
-/** The value without keys that its schema doesn't know. @throws WireError MALFORMED with what is wrong */
+/** Returns the value without unknown keys. @throws WireError MALFORMED, which describes the problem */
 export function decode<S extends TSchema>(schema: S, bytes: Uint8Array): Value<S> {
   const checked = check(schema, decodeAny(bytes));
   if (!checked.ok) throw new WireError('MALFORMED', checked.error);
   return checked.value;
 }
 
-/** Unchecked: for what is only shown. @throws WireError MALFORMED for what is no CBOR, or has too many values */
+/** Decodes without a schema, for display only. @throws WireError MALFORMED for invalid CBOR or too many values */
 export function decodeAny(bytes: Uint8Array): unknown {
   try {
     return decodeCbor(bytes, { ...STRICT, tokenizer: new CountingTokenizer(bytes, STRICT) });
@@ -70,7 +70,7 @@ export async function sendMessage<S extends TSchema>(
   await writeFrame(stream, bytes);
 }
 
-/** The next message, which must be there, in a frame of at most `maxBytes`. @throws WireError */
+/** Reads the next message, which is required, from a frame of at most `maxBytes`. @throws WireError */
 export async function readMessage<S extends TSchema>(
   reader: StreamReader,
   schema: S,

@@ -1,14 +1,14 @@
 import type { Stream } from '@libp2p/interface';
 import { asWireError, WireError } from './error.ts';
 
-/** Calls `task` once after `delayMs`; returns how to call it off. A clock, as far as protocols need one. */
+/** The part of a clock that protocols need. `after` calls `task` once, and returns a function that cancels it. */
 export interface Timers {
   after(delayMs: number, task: () => void): () => void;
 }
 
 /**
- * A signal for one talk, disposed of when that is over. It aborts with a WireError: TIMEOUT after `limitMs`, ABORTED as
- * soon as `outer` has aborted.
+ * Creates the abort signal for one exchange; dispose of it afterwards. It aborts with a WireError: TIMEOUT after
+ * `limitMs`, or ABORTED as soon as `outer` aborts.
  */
 export function deadline(
   limitMs: number,
@@ -32,8 +32,8 @@ export function deadline(
 }
 
 /**
- * Runs `talk` over `stream` and throws the stream away when it fails or takes longer than `limitMs`.
- * @throws WireError (TIMEOUT when it took too long, ABORTED when `outer` has aborted), or what `talk` threw
+ * Runs an exchange over `stream`, and aborts the stream if the exchange fails or takes longer than `limitMs`. @throws
+ * WireError (TIMEOUT, or ABORTED if `outer` aborted), or the error of the exchange
  */
 export async function within<T>(
   stream: Stream,
@@ -56,7 +56,7 @@ export async function within<T>(
   }
 }
 
-/** Throws a stream away when nothing happens on it for `limitMs`. */
+/** Aborts a stream that makes no progress for `limitMs`. */
 export class IdleLimit {
   readonly #stream: Stream;
   readonly #limitMs: number;
@@ -71,7 +71,7 @@ export class IdleLimit {
     this.#arm();
   }
 
-  /** Something happened. Cheap: the timer is not set anew each time. */
+  /** Records progress. This is cheap, because it does not reset the timer. */
   touch(): void {
     this.#touched = true;
   }

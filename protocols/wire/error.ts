@@ -1,18 +1,18 @@
-/** Why a conversation over a stream broke off. */
+/** Why an exchange over a stream failed. */
 export type WireErrorCode =
-  /** The bytes aren't what the protocol says. */
+  /** The bytes violate the protocol. */
   | 'MALFORMED'
   /** A frame is longer than its protocol allows. */
   | 'TOO_LARGE'
-  /** The other end finished in the middle of something. */
+  /** The peer closed the stream in the middle of a message. */
   | 'TRUNCATED'
   /** The connection under the stream was lost. */
   | 'CLOSED'
-  /** The other end threw the stream away: a refusal, when nothing was answered before. */
+  /** The peer aborted the stream. Before any response, this means that it refused the request. */
   | 'RESET'
-  /** This end gave up waiting. */
+  /** This end's time limit expired. */
   | 'TIMEOUT'
-  /** This end was told to stop. */
+  /** The local caller cancelled the exchange. */
   | 'ABORTED';
 
 export class WireError extends Error {
@@ -25,7 +25,7 @@ export class WireError extends Error {
   }
 }
 
-/** Whatever was thrown while talking over a stream, as a WireError. */
+/** Converts any error from a stream operation to a WireError. */
 export function asWireError(cause: unknown): WireError {
   if (cause instanceof WireError) return cause;
   const error = cause instanceof Error ? cause : new Error(String(cause));

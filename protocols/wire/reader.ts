@@ -1,26 +1,26 @@
 /**
- * Reads a libp2p stream by pulling, with back-pressure: when nobody takes what has come, the stream is
- * paused, its window fills and the sender stops. (The stream's own async iterator buffers without limit.)
+ * A pull-based reader of a libp2p stream, with back-pressure. While the received data is not consumed, the stream is
+ * paused, its window fills and the sender stops. The stream's own async iterator buffers without limit.
  *
- * A stream that ends because its connection died looks closed without an error; only the remote's own
- * close of its writing end counts as an end here, everything else is a WireError.
+ * When its connection dies, a stream looks closed without an error. This reader therefore accepts only the remote's
+ * close of its writing side as the end of the stream, and reports anything else as a WireError.
  */
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import type { ByteBudget } from './budget.ts';
 import { asWireError, WireError } from './error.ts';
 
-/** Bytes held before the stream is paused. */
+/** The stream is paused when this many bytes are buffered. */
 const HIGH_WATER_BYTES = 256 * 1024;
-/** They hold 2^35: longer than any frame that a protocol here allows. */
+/** Five bytes of a length prefix encode up to 2^35, which exceeds every protocol's frame limit. */
 const MAX_LENGTH_BYTES = 5;
 
 export class StreamReader {
   readonly #stream: Stream;
-  /** Null: nothing is counted, or no longer. */
+  /** Null if the reader has no budget, or has released it. */
   #budget: ByteBudget | null;
   #chunks: Uint8Array[] = [];
   #held = 0;
-  /** Bytes that the current read waits for: never pause below it. */
+  /** The bytes that the current read needs. The stream is never paused while fewer are buffered. */
   #wanted = 0;
   #resuming = false;
   #remoteDone: boolean;
@@ -30,7 +30,7 @@ export class StreamReader {
   /** Called with the number of bytes whenever some arrive. */
   onBytes: ((count: number) => void) | null = null;
 
-  /** `budget`: of the peer; a stream that would hold more than is left of it is thrown away. */
+  /** `budget` is the peer's. The stream is aborted if its buffered bytes would exceed it. */
   constructor(stream: Stream, budget: ByteBudget | null = null) {
     this.#stream = stream;
     this.#budget = budget;
@@ -47,7 +47,7 @@ export class StreamReader {
     } else this.#checkEnd();
   }
 
-  /** The next bytes, as they came; null at the end. */
+  /** Returns the next chunk as it was received, or null at the end of the stream. */
   async chunk(): Promise<Uint8Array | null> {
     if (!(await this.#fill(1))) return null;
     const chunk = this.#chunks.shift() ?? new Uint8Array(0);
@@ -55,13 +55,13 @@ export class StreamReader {
     return chunk;
   }
 
-  /** Exactly `count` bytes. @throws WireError TRUNCATED at an earlier end */
+  /** Returns exactly `count` bytes. @throws WireError TRUNCATED if the stream ends first */
   async exactly(count: number): Promise<Uint8Array> {
     if (!(await this.#fill(count))) throw new WireError('TRUNCATED', 'the stream ended in the middle');
     return this.#take(count);
   }
 
-  /** `size` bytes in pieces as they come. @throws WireError TRUNCATED at an earlier end */
+  /** Yields `size` bytes in chunks as they arrive. @throws WireError TRUNCATED if the stream ends first */
   async *pieces(size: number): AsyncGenerator<Uint8Array> {
     let rest = size;
     while (rest > 0) {
@@ -72,7 +72,10 @@ export class StreamReader {
     }
   }
 
-  /** The next frame; null at an end between frames. @throws WireError TOO_LARGE, MALFORMED, TRUNCATED */
+  /**
+   * Returns the next frame, or null if the stream ends between frames. @throws WireError TOO_LARGE, MALFORMED or
+   * TRUNCATED
+   */
   async frame(maxBytes: number): Promise<Uint8Array | null> {
     if (!(await this.#fill(1))) return null;
     const length = await this.#length();
@@ -93,7 +96,7 @@ export class StreamReader {
     throw new WireError('MALFORMED', 'the length of a frame is malformed');
   }
 
-  /** As `frame`, for a frame that must be there. */
+  /** Like `frame`, but the end of the stream is an error. */
   async expectFrame(maxBytes: number): Promise<Uint8Array> {
     const frame = await this.frame(maxBytes);
     if (frame === null) throw new WireError('TRUNCATED', 'the peer ended the stream without a response');
@@ -166,8 +169,8 @@ export class StreamReader {
   }
 
   /**
-   * Not from within `resume()`: libp2p delivers what it held back *before* it opens the window again, so a pause
-   * in between is undone for the sender but not for us, and the stream is reset when 4 MiB have piled up.
+   * Never pauses from within `resume()`. libp2p delivers its buffered data before it reopens the window, so a pause in
+   * between would be undone for the sender but not locally, and the stream would be reset after 4 MiB.
    */
   #pauseWhenFull(): void {
     if (this.#resuming || this.#stream.readStatus !== 'readable') return;
@@ -180,7 +183,7 @@ export class StreamReader {
     try {
       this.#stream.resume();
     } catch {
-      // The connection died meanwhile: the 'close' event tells, after what was buffered.
+      // The connection has died. The 'close' event reports that after the buffered data.
     } finally {
       this.#resuming = false;
     }

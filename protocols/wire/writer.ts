@@ -1,13 +1,13 @@
 /**
- * Writes to a libp2p stream no faster than it takes the bytes.
+ * Writes to a libp2p stream with back-pressure.
  *
- * The stream's own `onDrain()` keeps its first promise for ever and so doesn't wait a second time
- * (@libp2p/utils 7.4): the events are awaited here instead.
+ * The stream's own `onDrain()` caches its first promise, so it does not wait a second time (@libp2p/utils 7.4). This
+ * module waits for the events instead.
  */
 import type { Stream } from '@libp2p/interface';
 import { asWireError, WireError } from './error.ts';
 
-/** Bytes that may wait inside the stream before a writer is held up. */
+/** A writer waits while the stream has this many bytes buffered. */
 const HIGH_WATER_BYTES = 128 * 1024;
 
 /** Whether more may be written without growing a queue. */
@@ -15,7 +15,7 @@ export function isWritable(stream: Stream): boolean {
   return !stream.writableNeedsDrain && stream.writeBufferLength < HIGH_WATER_BYTES;
 }
 
-/** Resolves when more may be written. @throws WireError when the stream ends before */
+/** Resolves when more may be written. @throws WireError if the stream ends first */
 export async function writable(stream: Stream): Promise<void> {
   while (!isWritable(stream)) {
     if (stream.status !== 'open') throw new WireError('CLOSED', 'the stream is closed');
@@ -37,7 +37,7 @@ export async function writable(stream: Stream): Promise<void> {
   }
 }
 
-/** @throws WireError when the stream ends before the bytes are taken */
+/** @throws WireError if the stream ends before it accepts the bytes */
 export async function write(stream: Stream, bytes: Uint8Array): Promise<void> {
   await writable(stream);
   try {
@@ -57,7 +57,7 @@ export async function writeAll(stream: Stream, source: AsyncIterable<Uint8Array>
   return count;
 }
 
-/** The parts behind their length, as `StreamReader.frame` reads it (and libp2p's `lpStream`): unsigned LEB128. */
+/** Concatenates the parts after an unsigned LEB128 length, as `StreamReader.frame` and libp2p's `lpStream` expect. */
 export function frame(...parts: readonly Uint8Array[]): Uint8Array {
   const prefix: number[] = [];
   let rest = parts.reduce((sum, part) => sum + part.length, 0);
