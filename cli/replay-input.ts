@@ -77,6 +77,6 @@ export async function rulesOf(client: ApiClient, members: readonly Worker[]): Pr
         return { weight: found.weight, limits: { runs, ways, queued, storedBytes, waySecondsPerDay: null } };
       },
     },
-    tables: { task: (id) => byId.get(id), maxRunning: (key) => functions.get(key) ?? null },
+    stateStore: { task: (id) => byId.get(id), maxRunning: (key) => functions.get(key) ?? null },
   };
 }

@@ -34,18 +34,18 @@ export function createApi(
   const { common, mesh, watch, events, digests, traces } = parts;
   const { host, history, keeper } = parts;
   const { master } = parts;
-  const { enforcement, farewell } = parts;
+  const { enforcement, shutdown } = parts;
   const { membership, clusterId, knownPeers } = parts;
 
   const identity = { name: config.name, version: VERSION };
   const mayLag = (): boolean => backend.authority().kind === 'other';
-  const bearers = new TokenAuthenticator(
+  const authenticator = new TokenAuthenticator(
     { self: mesh.id, name: config.name, apiToken },
     { ...common, mayLag },
   );
   const backend: DaemonBackend = new DaemonBackend(identity, {
     ...common,
-    bearers,
+    authenticator,
     history,
     invoker: parts.invocations,
     clusterId,
@@ -61,7 +61,7 @@ export function createApi(
     staleMs: () => digests.staleMs(),
     invite: (target) =>
       invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
-    farewell: () => farewell.trouble,
+    shutdown: () => shutdown.trouble,
     troubles: () => health.warnings(),
     room: () => reserve.room,
     starts: () => launcher.starts,
@@ -87,7 +87,7 @@ export function createApi(
     },
   );
   health.add(() => rest.certificateTrouble());
-  return { backend, bearers, rest };
+  return { backend, authenticator, rest };
 }
 
 const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>

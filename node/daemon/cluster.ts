@@ -6,9 +6,9 @@ import type { NodeConfig } from '../config/config.ts';
 import { ConsensusDriver } from '../consensus/driver.ts';
 import type { Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
-import { CapacityBoard } from '../membership/capacity-board.ts';
 import { Door } from '../membership/door.ts';
 import { LevelGuard } from '../membership/level-guard.ts';
+import { NodeStatusCache } from '../membership/node-status-cache.ts';
 import { openMesh } from '../mesh/libp2p-mesh.ts';
 import { LAN } from '../net/join-targets.ts';
 import { systemClock, systemRandom } from '../os/adapters.ts';
@@ -16,7 +16,7 @@ import { EventLog } from '../service/events/event-log.ts';
 import { RunWatch } from '../service/run-watch.ts';
 import { DigestCache } from '../service/status/digest-cache.ts';
 import { StateCheck } from '../service/status/state-check.ts';
-import { Tables } from '../state/tables.ts';
+import { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { OtlpTracing } from '../tracing/otlp-tracing.ts';
 import type { Context } from './context.ts';
@@ -29,22 +29,22 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   const { config, options, stack, clock, ports, log, health, onFatal, startServices } = context;
   const { store, token, shelf } = parts;
 
-  const tables = new Tables();
-  const board = new CapacityBoard({ clock, logger: log('membership') });
-  tables.onApplied((command, { ok }) => {
-    if (ok && command.type === 'member-remove') board.forget(command.id);
+  const stateStore = new StateStore();
+  const statusCache = new NodeStatusCache({ clock, logger: log('membership') });
+  stateStore.onApplied((command, { ok }) => {
+    if (ok && command.type === 'member-remove') statusCache.forget(command.id);
   });
-  tables.onReplaced(() => board.keepOnly((id) => tables.member(id) !== undefined));
-  const levels = new LevelGuard({ tables, board, store, onFatal });
-  const watch = new RunWatch({ tables, clock });
-  const events = new EventLog({}, { tables });
+  stateStore.onReplaced(() => statusCache.keepOnly((id) => stateStore.member(id) !== undefined));
+  const levels = new LevelGuard({ stateStore, statusCache, store, onFatal });
+  const watch = new RunWatch({ stateStore, clock });
+  const events = new EventLog({}, { stateStore });
 
   const digests = new DigestCache({ status: () => consensus.status(), clock });
   const heard = (): ClusterDigest | null => digests.newest;
-  const check = new StateCheck({}, { tables, heard });
+  const check = new StateCheck({}, { stateStore, heard });
   startServices(check);
   const caughtUp = (): boolean => isMaster() || digests.isCaughtUp();
-  const door = new Door({ token }, { tables, caughtUp, clock });
+  const door = new Door({ token }, { stateStore, caughtUp, clock });
   const mesh = stack.use(
     await openMesh(
       {
@@ -62,7 +62,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   if (tracing !== null) {
     stack.use(tracing);
     options.logger.traceOfRun = (id) => {
-      const at = tracing.ofRun(tables.run(id)?.spec ?? { id });
+      const at = tracing.ofRun(stateStore.run(id)?.spec ?? { id });
       return at && traceIdOf(at);
     };
   }
@@ -84,20 +84,20 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
     {
       ...ports,
       store,
-      machine: tables,
+      machine: stateStore,
       logger: log('consensus'),
       link,
       fetchPart: (...part) => fetchPart(mesh, ...part),
     },
   );
-  const common = { consensus, tables, board, mesh, clock };
+  const common = { consensus, stateStore, statusCache, mesh, clock };
 
   health.addFirst(() => consensus.trouble);
   health.add(() => check.trouble);
   return {
     common,
-    tables,
-    board,
+    stateStore,
+    statusCache,
     mesh,
     consensus,
     levels,

@@ -11,7 +11,7 @@ import type { ConsensusDriver } from '../consensus/driver.ts';
 import { LogStoreError } from '../consensus/log-store.ts';
 import { systemClock } from '../os/adapters.ts';
 import { rebuild } from '../recovery/rebuild.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { createApi } from './api.ts';
 import { openCluster } from './cluster.ts';
@@ -75,7 +75,7 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
   const parts = await buildParts(context);
   await startParts(context, parts);
 
-  const { mesh, rest, farewell } = parts;
+  const { mesh, rest, shutdown } = parts;
   const running = stack.move();
   let stopped: Promise<void> | null = null;
   return {
@@ -86,7 +86,7 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
       ...(rest.functionUrls && { function_urls: rest.functionUrls }),
     },
     failed: context.failed,
-    leave: (hurry) => farewell.say(hurry),
+    leave: (hurry) => shutdown.say(hurry),
     reload: () => rest.reloadTls(),
     configure: (next) => {
       const changes = live.take(next);
@@ -107,7 +107,7 @@ async function buildParts(context: Context) {
   const announce = (): void => peers.gossiper.publish();
   // A node that has not yet applied its own admission cannot know this, so it makes the safer assumption.
   const predatesProxy = (): boolean =>
-    cluster.tables.foundedLevel === undefined && cluster.tables.member(cluster.mesh.id) !== undefined;
+    cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
 
   const storage = await openStorage(context, { ensureBlob, predatesProxy });
   const cluster = await openCluster(context, storage, isMaster);
@@ -138,20 +138,24 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   // Runs early in the shutdown, so that no component waits for a log write on a full disk.
   stack.defer(() => parts.store.giveUp());
   startServices(parts.loop);
-  await untilServing(parts.consensus, parts.tables, parts.mesh.id);
+  await untilServing(parts.consensus, parts.stateStore, parts.mesh.id);
 }
 
 /**
  * Waits briefly for a master, because clients send requests as soon as they see `ready`. A founder elects itself
  * within milliseconds, and a member learns of the master with the next heartbeat; waiting longer would not help.
  */
-function untilServing(consensus: ConsensusDriver<ApplyResult>, tables: Tables, self: string): Promise<void> {
+function untilServing(
+  consensus: ConsensusDriver<ApplyResult>,
+  stateStore: StateStore,
+  self: string,
+): Promise<void> {
   const serves = (): boolean => {
     const { leader, ready } = consensus.status();
     // The only member of a cluster raises the feature level at once.
-    if (tables.members().length === 1 && tables.featureLevel < SUPPORTED_LEVEL) return false;
+    if (stateStore.members().length === 1 && stateStore.featureLevel < SUPPORTED_LEVEL) return false;
     // A leader serves requests only once it is ready.
-    return leader !== null && (leader !== self || ready) && tables.member(self) !== undefined;
+    return leader !== null && (leader !== self || ready) && stateStore.member(self) !== undefined;
   };
   return new Promise((resolve) => {
     const done = (): void => {
@@ -164,8 +168,8 @@ function untilServing(consensus: ConsensusDriver<ApplyResult>, tables: Tables, s
     const cancels = [
       systemClock.after(SERVING_WITHIN_MS, done),
       consensus.onChange(look),
-      tables.onApplied(look),
-      tables.onReplaced(look),
+      stateStore.onApplied(look),
+      stateStore.onReplaced(look),
     ];
     look();
   });

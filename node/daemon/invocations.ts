@@ -20,11 +20,11 @@ export async function openInvocations(
   parts: StorageParts & ClusterParts & MasterParts & WorkerParts,
 ): Promise<InvocationParts> {
   const { config, stack, log, ports } = context;
-  const { common, consensus, digests, traces, master, worker, farewell, reserve } = parts;
+  const { common, consensus, digests, traces, master, worker, shutdown, reserve } = parts;
   const staleMs = (): number | null => (master() === null ? digests.staleMs() : 0);
   const history = new FunctionHistory(join(config.dataDir, 'function-logs'), config, {
     ...ports,
-    tables: common.tables,
+    stateStore: common.stateStore,
     isCurrent: () => staleMs() !== null,
     // The margin keeps logs from being what takes the node out of service.
     hasRoom: () => {
@@ -47,7 +47,7 @@ export async function openInvocations(
     sizeOf: sampleSize,
     logger: log('invoke'),
   });
-  farewell.onDrain((signal) => invocations.drain(signal));
+  shutdown.onDrain((signal) => invocations.drain(signal));
   return { invocations };
 }
 

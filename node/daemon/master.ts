@@ -22,7 +22,7 @@ export type MasterParts = ReturnType<typeof createMasterRole>;
 export function createMasterRole(context: Context, parts: StorageParts & ClusterParts & SyncParts) {
   const { config, clock, ports, log, health, onChange } = context;
   const { token, shelf, functions, keys } = parts;
-  const { common, tables, consensus, watch, traces } = parts;
+  const { common, stateStore, consensus, watch, traces } = parts;
   const { host, history } = parts;
 
   const dialRules = new DialRules({ listen: config.listen, allowed: config.allowDial });
@@ -43,7 +43,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
     readOutput: (output: Output) => readOutput(output, shelf, (sha256) => parts.keeper.ensure(sha256)),
-    eventOf: (run: Run) => presentEvent(run, tables.task(run.spec.taskId)?.name ?? null),
+    eventOf: (run: Run) => presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? null),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
     logger: log('master'),
   };
@@ -57,7 +57,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     logger: log('master'),
   });
   const master = (): Master | null => seat.master;
-  const handOver = (): boolean => master()?.succession.begin(null).ok === true;
+  const handOver = (): boolean => master()?.leaderTransfer.begin(null).ok === true;
   const loop = new EventLoopMonitor(config, { readLag: watchLag(), handOver, clock, logger: log('service') });
 
   health.add(() => loop.trouble);

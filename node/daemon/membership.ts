@@ -20,13 +20,13 @@ export async function openMembership(
 ) {
   const { config, clock, ports, log, health } = context;
   const { store, apiToken } = parts;
-  const { common, tables, mesh } = parts;
+  const { common, stateStore, mesh } = parts;
   const { keyKeeper } = parts;
   const { worker } = parts;
 
   const heldToken = new HeldToken(
     { ownFile: join(config.dataDir, 'join-token'), givenFile: config.tokenFile },
-    { tables, clock, logger: log('membership') },
+    { stateStore, clock, logger: log('membership') },
   );
   // Kills this node's runs without reporting them. The master requeues them on other nodes.
   const onRemoved = (): void => {
@@ -42,7 +42,7 @@ export async function openMembership(
     { ...common, ...ports, store, discovery, onRemoved, logger: log('membership') },
   );
   const seeker = new Seeker({ ...common, discovery, logger: log('membership') });
-  const reach = new Reach({ joined: await placesOf(config.join) }, { mesh, tables });
+  const reach = new Reach({ joined: await placesOf(config.join) }, { mesh, stateStore });
   const clusterId = (): string | null => membership.clusterId;
   const knownPeers = membership.knownPeers.bind(membership);
 

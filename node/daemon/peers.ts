@@ -34,14 +34,14 @@ export function createPeerServices(
 ) {
   const { config, options, clock, log, health, onFatal, changed } = context;
   const { reserve, launcher, functions } = parts;
-  const { common, tables, board, mesh, heard, check } = parts;
+  const { common, stateStore, statusCache, mesh, heard, check } = parts;
   const { host, keeper, modelKeeper, keyKeeper, maxBytes } = parts;
   const { seat, master } = parts;
-  const { worker, topology, profilers, interpreters, enforcement, farewell } = parts;
+  const { worker, topology, profilers, interpreters, enforcement, shutdown } = parts;
   const { clusterId } = parts;
   const { rest } = parts;
 
-  const takesRuns = (): boolean => reserve.shortage === null && farewell.trouble === null;
+  const takesRuns = (): boolean => reserve.shortage === null && shutdown.trouble === null;
   const self = new NodeStatusReporter(
     { name: config.name, version: VERSION, labels: config.label, memoryLimit: config.memoryLimit },
     {
@@ -66,8 +66,8 @@ export function createPeerServices(
     },
   );
   const gossiper = new Gossiper({
-    ...{ mesh, board, self, changed, clock },
-    members: () => tables.members().length,
+    ...{ mesh, statusCache, self, changed, clock },
+    members: () => stateStore.members().length,
   });
   // A peer's report of a duplicate identity is not trusted. This node checks, and exits only if the other is older.
   const meetTwin = async (addresses: readonly string[]): Promise<void> => {
@@ -83,7 +83,7 @@ export function createPeerServices(
     invocations: parts.invocations,
   });
   const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
-  tables.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
+  stateStore.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
   return { self, gossiper, control, pushGate };
 }
 
@@ -91,7 +91,7 @@ export async function startMesh(
   parts: StorageParts & ClusterParts & MembershipParts & ApiParts & InvocationParts & PeerParts,
 ): Promise<void> {
   const { store } = parts;
-  const { board, mesh, consensus, levels, digests } = parts;
+  const { statusCache, mesh, consensus, levels, digests } = parts;
   const { membership } = parts;
   const { rest } = parts;
   const { self, control, pushGate } = parts;
@@ -108,7 +108,7 @@ export async function startMesh(
     onControl: (from, request) => control.answer(from, request),
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
-    onCapacity: (notice) => board.hear(levels.screen(notice)),
+    onCapacity: (notice) => statusCache.hear(levels.screen(notice)),
     onDigest: (digest) => digests.hear(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),
@@ -116,6 +116,6 @@ export async function startMesh(
     onPeerChange: (id, connected) => {
       if (!connected) consensus.peerLost(id);
     },
-    onTwins: (id) => board.forget(id),
+    onTwins: (id) => statusCache.forget(id),
   });
 }

@@ -15,7 +15,7 @@ export type SyncParts = Awaited<ReturnType<typeof openSync>>;
 export async function openSync(context: Context, parts: StorageParts & ClusterParts) {
   const { config, stack, clock, log, health, onChange } = context;
   const { shelf, keys } = parts;
-  const { common, tables, mesh, consensus, caughtUp } = parts;
+  const { common, stateStore, mesh, consensus, caughtUp } = parts;
 
   const maxBytes = Math.max(config.maxUploadBytes, config.maxFileBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
   const keeper = new BlobKeeper(
@@ -30,12 +30,20 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
     },
   );
   const history = new RunHistory({
-    tables,
+    stateStore,
     shelf,
     ensureBlob: (sha256) => keeper.ensure(sha256),
   });
   const host = stack.use(await NeuralModel.open());
-  const modelKeeper = new ModelSync({ tables, keeper, shelf, host, onChange, clock, logger: log('model') });
+  const modelKeeper = new ModelSync({
+    stateStore,
+    keeper,
+    shelf,
+    host,
+    onChange,
+    clock,
+    logger: log('model'),
+  });
 
   const keyKeeper = new KeySync({ ...common, keys, logger: log('master') });
 

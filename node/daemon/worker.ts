@@ -30,7 +30,7 @@ export async function openWorker(
 ) {
   const { config, options, stack, clock, ports, log, health, onChange } = context;
   const { reserve, launcher, shelf } = parts;
-  const { common, tables, mesh, traces } = parts;
+  const { common, stateStore, mesh, traces } = parts;
   const { keeper } = parts;
 
   const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
@@ -66,7 +66,7 @@ export async function openWorker(
     ),
   );
 
-  tables.onApplied((command, { ok }) => {
+  stateStore.onApplied((command, { ok }) => {
     if (!ok || command.type !== 'task-delete') return;
     launcher.forgetTask(command.taskId);
     worker.forgetTask(command.taskId);
@@ -77,15 +77,15 @@ export async function openWorker(
     { names: USUAL_INTERPRETERS, searchPath: options.searchPath },
     { clock },
   );
-  const farewell = new GracefulShutdown(config, {
+  const shutdown = new GracefulShutdown(config, {
     ...common,
     worker,
     announce,
     deliverGivenBack: (attempt) => deliverGivenBack(attempt, common),
     logger: log('worker'),
   });
-  health.addFirst(() => farewell.trouble);
-  return { worker, topology, profilers, interpreters, enforcement, farewell };
+  health.addFirst(() => shutdown.trouble);
+  return { worker, topology, profilers, interpreters, enforcement, shutdown };
 }
 
 export async function startWorker(context: Context, parts: StorageParts & WorkerParts): Promise<void> {

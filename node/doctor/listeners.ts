@@ -21,10 +21,10 @@ const LISTENING = '0A';
 
 /** What is listened on in the network of a process. @default this one */
 async function listeners(pid: number | 'self' = 'self'): Promise<readonly Listener[]> {
-  const tables = ['tcp', 'tcp6'].map((name) =>
+  const stateStore = ['tcp', 'tcp6'].map((name) =>
     readFile(`/proc/${pid}/net/${name}`, 'latin1').catch(() => ''),
   );
-  const rows = (await Promise.all(tables)).flatMap((table) => table.split('\n').slice(1));
+  const rows = (await Promise.all(stateStore)).flatMap((table) => table.split('\n').slice(1));
   return rows.flatMap((row) => {
     const [, local = '', , state, , , , , , inode = ''] = row.trim().split(/\s+/);
     const [address = '', port = ''] = local.split(':');

@@ -5,14 +5,14 @@
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { hasHash, hashOf } from '../state/hash-list.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { RunLookup, RunLookupResult } from './lookup.ts';
 import { SegmentReader, type SegmentSource } from './segment-reader.ts';
 
 type RunIndex = ReadonlyMap<string | null, Run>;
 
 export class RunHistory implements RunLookup {
-  readonly #tables: Tables;
+  readonly #stateStore: StateStore;
   readonly segments: SegmentReader;
   /** An entry lives as long as its segment is cached. */
   readonly #indexes: Record<'ids' | 'keys', WeakMap<readonly Run[], RunIndex>> = {
@@ -20,8 +20,8 @@ export class RunHistory implements RunLookup {
     keys: new WeakMap(),
   };
 
-  constructor(dependencies: SegmentSource & { readonly tables: Tables }) {
-    this.#tables = dependencies.tables;
+  constructor(dependencies: SegmentSource & { readonly stateStore: StateStore }) {
+    this.#stateStore = dependencies.stateStore;
     this.segments = new SegmentReader(dependencies);
   }
 
@@ -36,7 +36,7 @@ export class RunHistory implements RunLookup {
 
   /** Undefined if the run is expired or unknown. */
   async run(id: string): Promise<Run | undefined> {
-    return this.#tables.run(id) ?? (await this.#search('ids', [id])).get(id);
+    return this.#stateStore.run(id) ?? (await this.#search('ids', [id])).get(id);
   }
 
   /** By stored idempotency key. A new key needs no disk access. */
@@ -46,7 +46,7 @@ export class RunHistory implements RunLookup {
 
   #classify(id: string, run: Run | undefined): RunLookupResult {
     if (run !== undefined) return { status: 'found', run };
-    const tenant = this.#tables.archive.expiredIn(id);
+    const tenant = this.#stateStore.archive.expiredIn(id);
     return tenant === null ? { status: 'unknown' } : { status: 'expired', tenant };
   }
 
@@ -65,12 +65,12 @@ export class RunHistory implements RunLookup {
     const found = new Map<string, Run>();
     const missing = new Map<string, number>();
     for (const name of names) {
-      const run = index === 'ids' ? this.#tables.run(name) : this.#tables.runWithKey(name);
+      const run = index === 'ids' ? this.#stateStore.run(name) : this.#stateStore.runWithKey(name);
       if (run) found.set(name, run);
       else missing.set(name, hashOf(name));
     }
     let hashes = [...missing.values()];
-    for (const segment of this.#tables.archive.segments.toReversed()) {
+    for (const segment of this.#stateStore.archive.segments.toReversed()) {
       if (hashes.length === 0) break;
       if (!hashes.some((hash) => hasHash(segment[index], hash))) continue;
       const byName = this.#indexOf(index, await this.segments.read(segment));

@@ -16,7 +16,7 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import { sumCaches, sumGuarantees } from './call-counts.ts';
 import { statsRangeOf } from './call-interval.ts';
@@ -31,7 +31,7 @@ const RANGE_TIMEOUT_MS = 8_000;
 const PARALLEL_REQUESTS = 32;
 
 export interface ActivityDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'call'>;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -63,12 +63,12 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
 });
 
 /** An older node reports no processes, but has one for each record. Once all are upgraded, a record is only a budget. */
-function fromRecords(member: Member, tables: Tables): readonly Unnumbered[] {
-  if (supports(tables.featureLevel, 'budgets')) return [];
-  return tables.instances.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
+function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
+  if (supports(stateStore.featureLevel, 'budgets')) return [];
+  return stateStore.instances.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
     id: spec.id,
     tenant: tenantOf(spec),
-    functionName: tables.task(spec.taskId)?.name ?? spec.taskId,
+    functionName: stateStore.task(spec.taskId)?.name ?? spec.taskId,
     taskId: spec.taskId,
     state,
     node: member.name,
@@ -89,10 +89,10 @@ export class ClusterActivity implements FunctionActivity {
   }
 
   async stats(task: ResolvedTask, asked: TimeRange = {}): Promise<FunctionStats> {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     const range = statsRangeOf(asked, clock.nowMs());
     // An older node cannot tell versions apart, so until all are upgraded every version counts.
-    const selected = supports(tables.featureLevel, 'aliases') ? task.selection?.versions : undefined;
+    const selected = supports(stateStore.featureLevel, 'aliases') ? task.selection?.versions : undefined;
     const only = selected?.map(({ id }) => id);
     const collected = await this.#collect(
       () => ({
@@ -114,7 +114,7 @@ export class ClusterActivity implements FunctionActivity {
     );
     return {
       total: summarize(intervals),
-      versions: tables
+      versions: stateStore
         .versionsOf(task.name, tenantOf(task))
         .filter(({ id }) => sums.has(id) || only?.includes(id))
         .map(({ id, version }) => ({
@@ -146,7 +146,7 @@ export class ClusterActivity implements FunctionActivity {
     const parts = collected.flatMap(({ member, response }) =>
       response?.type === 'call-overview' ? { ...response, node: member.name } : [],
     );
-    return { ...combineOverviews(parts, this.#deps.tables), unreachable: unreachable(collected) };
+    return { ...combineOverviews(parts, this.#deps.stateStore), unreachable: unreachable(collected) };
   }
 
   async instances(within: string | null): Promise<InstanceList> {
@@ -191,14 +191,14 @@ export class ClusterActivity implements FunctionActivity {
   }
 
   #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     // Numbering a version scans all tasks.
     const versions = new Map<string, number | null>();
     const versionOf = ({ taskId, functionName, tenant }: Unnumbered): number | null => {
       if (!versions.has(taskId))
         versions.set(
           taskId,
-          tables.versionsOf(functionName, tenant).find(({ id }) => id === taskId)?.version ?? null,
+          stateStore.versionsOf(functionName, tenant).find(({ id }) => id === taskId)?.version ?? null,
         );
       return versions.get(taskId) ?? null;
     };
@@ -206,16 +206,16 @@ export class ClusterActivity implements FunctionActivity {
       .flatMap(({ member, response }) =>
         response !== null && 'processes' in response && response.processes !== undefined
           ? response.processes.map((each) => fromReport(each, member))
-          : fromRecords(member, tables),
+          : fromRecords(member, stateStore),
       )
       .filter(({ tenant }) => within === null || isWithin(tenant, within))
       .map((each) => ({ ...each, version: versionOf(each) }));
   }
 
   #collect(request: (member: Member) => ControlRequest, timeoutMs = TIMEOUT_MS): Promise<Collected[]> {
-    const { tables, mesh } = this.#deps;
+    const { stateStore, mesh } = this.#deps;
     return pMap(
-      tables.members(),
+      stateStore.members(),
       async (member) => {
         const answer = await mesh.call(member.id, request(member), { timeoutMs });
         return { member, response: answer.ok && answer.value.type !== 'refused' ? answer.value : null };

@@ -1,6 +1,6 @@
 /** Combines the nodes' parts of the call overview. Pure. */
 import type { CallOverview, NodeOverview, RecentCalls } from '../../protocols/schema/call-overview.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import { sumByInterval, sumCounts, sumGuarantees } from './call-counts.ts';
 
@@ -15,7 +15,7 @@ function sumRecent(parts: readonly RecentCalls[]): RecentCalls {
 
 export function combineOverviews(
   parts: readonly (NodeOverview & { readonly node: string })[],
-  tables: Pick<Tables, 'taskNamed'>,
+  stateStore: Pick<StateStore, 'taskNamed'>,
 ): Omit<CallOverview, 'unreachable'> {
   const allCalls = parts.flatMap(({ functions }) => functions);
   const allClasses = parts.flatMap(({ node, classes }) => classes.map((each) => ({ node, ...each })));
@@ -24,7 +24,7 @@ export function combineOverviews(
   const functions = [...named].map(([key, { tenant, name }]) => ({
     tenant,
     name,
-    taskId: tables.taskNamed(name, tenant)?.id ?? null,
+    taskId: stateStore.taskNamed(name, tenant)?.id ?? null,
     ...sumRecent(calls.get(key) ?? []),
     guarantee: sumGuarantees((calls.get(key) ?? []).map(({ guarantee }) => guarantee)),
     cache: (classes.get(key) ?? []).map(({ tenant: _tenant, name: _name, ...held }) => held),

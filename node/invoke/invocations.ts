@@ -10,7 +10,7 @@ import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { changesFunctions } from '../state/references.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
 import { FunctionHost } from '../worker/functions/host.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
@@ -36,7 +36,7 @@ const CUT_OFF: ApiFailure = {
 };
 
 export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'> {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
   readonly leader: () => NodeId | null;
   /** How long ago this node's state was last known to be current; null: never. */
@@ -63,7 +63,7 @@ export class Invocations implements DirectInvocations {
   #isFollowDue = false;
 
   constructor(dependencies: InvocationsDependencies) {
-    const { tables, mesh, leader } = dependencies;
+    const { stateStore, mesh, leader } = dependencies;
     this.#deps = dependencies;
     const callMaster: CallMaster = async (request) => {
       const master = leader();
@@ -76,11 +76,11 @@ export class Invocations implements DirectInvocations {
     this.#stats = dependencies.history?.recent ?? new CallStats();
     this.#host = new FunctionHost({
       ...common,
-      records: () => (this.#hasLease() ? tables.instances.onNode(mesh.id) : []),
+      records: () => (this.#hasLease() ? stateStore.instances.onNode(mesh.id) : []),
       describe: (taskId) => {
-        const task = tables.task(taskId);
-        const measured = tables.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
-        return task && { task, rules: policyOf(tables, task), revision: [task, measured.join()] };
+        const task = stateStore.task(taskId);
+        const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
+        return task && { task, rules: policyOf(stateStore, task), revision: [task, measured.join()] };
       },
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
@@ -101,17 +101,17 @@ export class Invocations implements DirectInvocations {
   }
 
   get isSupported(): boolean {
-    return supports(this.#deps.tables.featureLevel, 'instances');
+    return supports(this.#deps.stateStore.featureLevel, 'instances');
   }
 
   start(): void {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     this.#stops = [
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (changesFunctions(type)) this.#resolver.clear();
         if (/^(instance|task|tenant|profile|feature)-/.test(type)) this.#followSoon();
       }),
-      tables.onReplaced(() => {
+      stateStore.onReplaced(() => {
         this.#resolver.clear();
         this.#followSoon();
       }),
@@ -126,11 +126,11 @@ export class Invocations implements DirectInvocations {
 
   /** Resolves when the calls in progress have finished, and routers no longer send calls here. */
   async drain(signal: AbortSignal): Promise<void> {
-    const { tables, mesh, clock, leader } = this.#deps;
+    const { stateStore, mesh, clock, leader } = this.#deps;
     this.#host.leave();
     const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
     const isListed = (): boolean =>
-      leader() !== null && clock.monotonicMs() < untilMs && tables.instances.onNode(mesh.id).length > 0;
+      leader() !== null && clock.monotonicMs() < untilMs && stateStore.instances.onNode(mesh.id).length > 0;
     while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
     // Clients may keep this node busy forever, so only the calls that it has by now are awaited.
     const earlier = this.#router.inProgress();
@@ -153,10 +153,11 @@ export class Invocations implements DirectInvocations {
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     const qualified = task.selection ? { ...call, qualifier: task.selection.qualifier } : call;
-    const sent = call.stream && !mayStream(tables, task) ? { ...qualified, stream: undefined } : qualified;
+    const sent =
+      call.stream && !mayStream(stateStore, task) ? { ...qualified, stream: undefined } : qualified;
     const answer = await this.#router.invoke(task, sent, isAbandoned);
     if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
     this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
@@ -176,7 +177,7 @@ export class Invocations implements DirectInvocations {
   serve(taskId: string, call: Call): Promise<CallResult> {
     if (call.traceparent === undefined) return this.#host.call(taskId, call);
     const attributes = {
-      'faas.name': this.#deps.tables.task(taskId)?.name ?? taskId,
+      'faas.name': this.#deps.stateStore.task(taskId)?.name ?? taskId,
       'faas.invocation_id': call.requestId,
     };
     return traced(

@@ -4,7 +4,7 @@ import { MAX_LISTED_PROCESSES, type ProcessReport } from '../../protocols/schema
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import type { CallStats } from './call-stats.ts';
 import type { CallHistory, HostedProcess, HostedProcesses } from './types.ts';
@@ -17,7 +17,7 @@ export type ActivityRequest = Extract<
 export type LogRequest = Extract<ControlRequest, { type: 'function-logs' }>;
 
 export interface NodeActivityDependencies {
-  readonly tables: Pick<Tables, 'task'>;
+  readonly stateStore: Pick<StateStore, 'task'>;
   readonly stats: CallStats;
   readonly hosted: HostedProcesses;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -30,7 +30,7 @@ const toReport = ({ task, ...process }: HostedProcess): ProcessReport => ({
 });
 
 export function answerActivity(request: ActivityRequest, deps: NodeActivityDependencies): ControlResponse {
-  const { tables, stats, hosted, clock } = deps;
+  const { stateStore, stats, hosted, clock } = deps;
   const processes = (within: string | null): ProcessReport[] =>
     hosted
       .processes()
@@ -38,7 +38,7 @@ export function answerActivity(request: ActivityRequest, deps: NodeActivityDepen
       .filter(({ tenant }) => within === null || isWithin(tenant, within));
   switch (request.type) {
     case 'function-stats': {
-      const task = tables.task(request.taskId);
+      const task = stateStore.task(request.taskId);
       if (task === undefined) return { type: request.type, intervals: [], processes: [] };
       const key = keyOfFunction(task);
       const nowMs = clock.nowMs();
@@ -75,18 +75,18 @@ export async function answerWithHistory(
   request: ActivityRequest | LogRequest,
   deps: NodeActivityDependencies & { readonly history?: CallHistory },
 ): Promise<ControlResponse> {
-  const { tables, history } = deps;
+  const { stateStore, history } = deps;
   history?.confirm();
   if (request.type === 'function-logs')
     return {
       type: request.type,
       entries: [],
-      ...(await history?.logs(tables.task(request.taskId), request)),
+      ...(await history?.logs(stateStore.task(request.taskId), request)),
     };
   const recent = answerActivity(request, deps);
   if (request.type !== 'function-stats' || recent.type !== 'function-stats' || !request.range || !history)
     return recent;
-  const stored = await history.stats(tables.task(request.taskId), request.range, request.only);
+  const stored = await history.stats(stateStore.task(request.taskId), request.range, request.only);
   return { type: request.type, ...stored, processes: recent.processes ?? [] };
 }
 

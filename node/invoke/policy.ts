@@ -4,7 +4,7 @@ import { DEFAULT_SCALING, type Scaling } from '../../protocols/schema/function.t
 import type { Task } from '../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_QUEUED_CALLS } from '../lib/call-queue.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import type { BudgetRules } from '../worker/functions/budget.ts';
 
@@ -16,12 +16,12 @@ export interface Policy extends Scaling, BudgetRules {
 }
 
 export function policyOf(
-  tables: Pick<Tables, 'tenants' | 'maxRunning' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'tenants' | 'maxRunning' | 'featureLevel'>,
   task: Task,
 ): Policy {
   const scaling = task.settings?.scaling ?? DEFAULT_SCALING;
-  const hasOwnLimit = tables.maxRunning(keyOfFunction(task)) !== null;
-  const quotas = lineageOf(tenantOf(task)).flatMap((name) => tables.tenants.get(name)?.limits ?? []);
+  const hasOwnLimit = stateStore.maxRunning(keyOfFunction(task)) !== null;
+  const quotas = lineageOf(tenantOf(task)).flatMap((name) => stateStore.tenants.get(name)?.limits ?? []);
   const isLimited =
     hasOwnLimit || quotas.some((quota) => (quota.runs ?? quota.ways ?? quota.waySecondsPerDay) !== null);
   return {
@@ -31,12 +31,13 @@ export function policyOf(
     concurrency: hasOwnLimit ? 1 : scaling.concurrency,
     isLimited,
     // During an upgrade an older master may take over, and it counts only allocations against a limit.
-    isReserved: task.needs?.cpus !== undefined || (isLimited && !supports(tables.featureLevel, 'budgets')),
+    isReserved:
+      task.needs?.cpus !== undefined || (isLimited && !supports(stateStore.featureLevel, 'budgets')),
     // A cold start needs one place in the queue.
     maxQueued: Math.max(1, Math.min(MAX_QUEUED_CALLS, ...quotas.flatMap(({ queued }) => queued ?? []))),
   };
 }
 
 /** Whether a call keeps its stream. Older nodes do not know streams, and Python handlers cannot write to one. */
-export const mayStream = (tables: Pick<Tables, 'featureLevel'>, { deployment }: Task): boolean =>
-  supports(tables.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';
+export const mayStream = (stateStore: Pick<StateStore, 'featureLevel'>, { deployment }: Task): boolean =>
+  supports(stateStore.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';

@@ -5,7 +5,7 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Random } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ResolvedTask } from './types.ts';
 
 interface Resolution {
@@ -14,7 +14,7 @@ interface Resolution {
 }
 
 export interface ResolverDependencies {
-  readonly tables: Pick<Tables, 'task' | 'taskNamed' | 'aliasNamed' | 'versionsOf' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasNamed' | 'versionsOf' | 'featureLevel'>;
   readonly random: Pick<Random, 'next'>;
 }
 
@@ -45,9 +45,9 @@ export class Resolver {
   }
 
   #lookUp(reference: string, tenant: string): Answer<Resolution> {
-    const { tables } = this.#deps;
-    const named = tables.taskNamed(reference, tenant);
-    const task = named ?? tables.task(reference);
+    const { stateStore } = this.#deps;
+    const named = stateStore.taskNamed(reference, tenant);
+    const task = named ?? stateStore.task(reference);
     if (task === undefined || task.staged || tenantOf(task) !== tenant)
       return fail({ code: 'NOT_FOUND', message: this.#whyMissing(reference, tenant) });
     if (!task.deployment?.handler)
@@ -55,17 +55,17 @@ export class Resolver {
         code: 'CONFLICT',
         message: `${task.name} is a plain program and has no handler: run it with "fsched submit" or POST /submit`,
       });
-    if (!supports(tables.featureLevel, 'instances'))
+    if (!supports(stateStore.featureLevel, 'instances'))
       return fail({
         code: 'CONFLICT',
         message: 'direct invocation needs all members to be upgraded; "fsched workers" shows their versions',
       });
-    const versions = tables.versionsOf(task.name, tenant);
+    const versions = stateStore.versionsOf(task.name, tenant);
     const numbered = (wanted: string | undefined): Task | undefined =>
       versions.find(({ id }) => id === wanted);
     const main = numbered(task.id) ?? task;
     if (named === undefined || reference === task.name) return succeed({ main });
-    const alias = tables.aliasNamed(reference, tenant);
+    const alias = stateStore.aliasNamed(reference, tenant);
     const other = numbered(alias?.canary?.taskId);
     const url = alias && urlAccessOf(alias, main);
     const selection = {
@@ -82,7 +82,7 @@ export class Resolver {
 
   #whyMissing(reference: string, tenant: string): string {
     const [, name = '', qualifier] = /^(.+)@([^@]+)$/s.exec(reference) ?? [];
-    return this.#deps.tables.taskNamed(name, tenant)?.name === name
+    return this.#deps.stateStore.taskNamed(name, tenant)?.name === name
       ? `${name} has no version or alias ${JSON.stringify(qualifier)} in tenant ${tenant}; see "fsched task list" and "fsched alias list"`
       : `there is no function ${JSON.stringify(reference)} in tenant ${tenant}; deploy it first`;
   }

@@ -8,7 +8,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { CallQueue, type QueuedCall } from '../lib/call-queue.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { Balancer, type Target, usefulSlots } from './balancer.ts';
 import { type Policy, policyOf } from './policy.ts';
 import { ReplyBatch } from './reply-batch.ts';
@@ -19,7 +19,7 @@ const NO_NODE_TIMEOUT_MS = 3_000;
 
 export interface RouteDependencies {
   readonly self: NodeId;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly send: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
   /** The input size of an event; null if it is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
@@ -61,7 +61,7 @@ export class Route {
     this.#deps = dependencies;
     this.#replies = new ReplyBatch(dependencies.clock);
     this.#balancer = new Balancer(dependencies.self);
-    this.#policy = policyOf(dependencies.tables, task);
+    this.#policy = policyOf(dependencies.stateStore, task);
     this.follow();
   }
 
@@ -92,12 +92,12 @@ export class Route {
 
   /** Call after every change of the instances. */
   follow(): void {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { id, name } = this.#task;
-    if (tables.task(id) === undefined)
+    if (stateStore.task(id) === undefined)
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
-    this.#policy = policyOf(tables, this.#task);
-    this.#balancer.update(tables.instances.ofTask(id), this.#policy);
+    this.#policy = policyOf(stateStore, this.#task);
+    this.#balancer.update(stateStore.instances.ofTask(id), this.#policy);
     this.#pump();
   }
 

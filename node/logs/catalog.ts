@@ -5,12 +5,12 @@
  */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { type FunctionKey, keyOfFunction } from '../state/task-versions.ts';
 import type { FunctionFiles } from './function-files.ts';
 
 export interface CatalogDependencies {
-  readonly tables: Pick<Tables, 'task' | 'tasks'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'tasks'>;
   /** False while the node replays its log, when a missing task may be yet to come. */
   readonly isCurrent: () => boolean;
   readonly create: (owner: { readonly tenant: string; readonly name: string }) => FunctionFiles;
@@ -48,8 +48,8 @@ export class Catalog {
 
   /** Finds or creates the directory; undefined if the task has been deleted. */
   open(taskId: string): FunctionFiles | undefined {
-    const { tables, create } = this.#deps;
-    const task = tables.task(taskId);
+    const { stateStore, create } = this.#deps;
+    const task = stateStore.task(taskId);
     const found = task && this.find(task);
     if (task === undefined || found !== undefined) return found;
     const files = create({ tenant: tenantOf(task), name: task.name });
@@ -74,10 +74,10 @@ export class Catalog {
 
   confirm(): void {
     if (this.#unconfirmed.size === 0) return;
-    const { tables, isCurrent } = this.#deps;
+    const { stateStore, isCurrent } = this.#deps;
     const found: FunctionFiles[] = [];
     for (const files of this.#unconfirmed) {
-      const exists = files.taskIds.some((id) => tables.task(id) !== undefined);
+      const exists = files.taskIds.some((id) => stateStore.task(id) !== undefined);
       if (!exists && !isCurrent()) continue;
       this.#unconfirmed.delete(files);
       if (exists && !this.#confirmed.has(keyOf(files))) {
@@ -91,7 +91,7 @@ export class Catalog {
 
   #update(some: readonly FunctionFiles[]): void {
     if (some.length === 0) return;
-    const tasks = Map.groupBy(this.#deps.tables.tasks(), keyOf);
+    const tasks = Map.groupBy(this.#deps.stateStore.tasks(), keyOf);
     for (const files of some) {
       const versions = tasks.get(keyOf(files)) ?? [];
       const live = versions.filter(({ staged }) => !staged);

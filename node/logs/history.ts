@@ -17,7 +17,7 @@ import { CallStats } from '../invoke/call-stats.ts';
 import type { CallHistory, DroppedLogs, FinishedCall, LogWriter } from '../invoke/types.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { changesFunctions } from '../state/references.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import { Catalog } from './catalog.ts';
 import { FunctionFiles } from './function-files.ts';
@@ -27,7 +27,7 @@ import { fieldsOfStats, readStats, type StatsRecord, scanStats } from './stored-
 import { type LogRetention, Writer } from './writer.ts';
 
 export interface HistoryDependencies {
-  readonly tables: Pick<Tables, 'task' | 'tasks' | 'versionsOf' | 'onApplied' | 'onReplaced'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'tasks' | 'versionsOf' | 'onApplied' | 'onReplaced'>;
   /** Whether the tables have caught up with the cluster since the node started. */
   readonly isCurrent: () => boolean;
   readonly hasRoom: () => boolean;
@@ -77,16 +77,16 @@ export class FunctionHistory implements CallHistory {
 
   /** Files that cannot be read never keep the node from starting. */
   async start(): Promise<void> {
-    const { tables, clock, logger } = this.#deps;
+    const { stateStore, clock, logger } = this.#deps;
     for (const name of await readdir(this.#directory).catch(() => [])) {
       const path = join(this.#directory, name);
       await this.#load(path).catch((err) => logger.warn({ err, path }, 'function logs cannot be read'));
     }
     this.#stops = [
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (changesFunctions(type)) this.#catalog.follow();
       }),
-      tables.onReplaced(() => this.#catalog.doubt()),
+      stateStore.onReplaced(() => this.#catalog.doubt()),
       clock.every(INTERVAL_MS, () => {
         this.#catalog.confirm();
         this.#saveStats();
@@ -179,9 +179,9 @@ export class FunctionHistory implements CallHistory {
   }
 
   #versionOf(taskId: string): number | undefined {
-    const { tables } = this.#deps;
-    const task = tables.task(taskId);
-    return task && tables.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === taskId)?.version;
+    const { stateStore } = this.#deps;
+    const task = stateStore.task(taskId);
+    return task && stateStore.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === taskId)?.version;
   }
 
   #deadline(withinMs: number): () => boolean {

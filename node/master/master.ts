@@ -15,10 +15,10 @@ import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { RunHistory } from '../history/run-history.ts';
 import type { Images } from '../images/image-store.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
-import type { CapacityBoard } from '../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../membership/node-status-cache.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { KeyRing } from '../secrets/key-ring.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import {
@@ -85,9 +85,9 @@ export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'> {
   readonly consensus: Consensus<ApplyResult>;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: RunHistory;
-  readonly board: CapacityBoard;
+  readonly statusCache: NodeStatusCache;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob' | 'fetchBlob'>;
   readonly shelf: FileShelf;
   readonly bundles: Bundles;
@@ -117,10 +117,10 @@ export class Master {
   readonly #retention: Retention;
   readonly archiver: Archiver;
   readonly #stragglers: Speculation;
-  readonly succession: LeaderTransfer;
+  readonly leaderTransfer: LeaderTransfer;
   readonly #putFoundingToken: () => Promise<void>;
   readonly admission: JoinHandler;
-  readonly #vault: SecretService;
+  readonly #secrets: SecretService;
   readonly scheduler: SchedulingLoop;
   readonly tasks: TaskService;
   readonly aliases: AliasService;
@@ -138,9 +138,9 @@ export class Master {
   readonly #backgroundProfiler: BackgroundProfiler;
   readonly tokens: TokenService;
   readonly tenants: TenantService;
-  readonly timekeeper: CronRunner;
+  readonly cronRunner: CronRunner;
   readonly schedules: ScheduleService;
-  readonly courier: WebhookSender;
+  readonly webhookSender: WebhookSender;
   readonly webhooks: WebhookService;
   readonly triggers: TriggerService;
 
@@ -164,7 +164,7 @@ export class Master {
     const own = consensus.status().term;
     const term = (): number => own;
     const vault = new SecretService({ ...dependencies, self: mesh.id, configuration, term, call, propose });
-    this.#vault = vault;
+    this.#secrets = vault;
     const slowdowns: DispatcherDependencies['slowdowns'] = (...run) => this.planner.slowdowns(...run);
     const expected: SchedulingLoopDependencies['expected'] = (...run) => this.planner.expected(...run);
     const dispatcher = new Dispatcher({
@@ -251,15 +251,20 @@ export class Master {
     this.#autopilot = new Autopilot(options, dependencies);
     this.#retention = new Retention(options, { ...dependencies, propose });
     this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
-    this.succession = new LeaderTransfer(dependencies);
+    this.leaderTransfer = new LeaderTransfer(dependencies);
     this.admission = new JoinHandler({ ...dependencies, propose });
     this.#putFoundingToken = () => putFoundingToken(options, { ...dependencies, self: mesh.id, propose });
     this.tokens = new TokenService({ ...dependencies, propose });
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
-    this.timekeeper = new CronRunner({ ...dependencies, runs: this.runs, propose });
-    this.schedules = new ScheduleService({ ...dependencies, timekeeper: this.timekeeper, propose });
-    this.courier = new WebhookSender({ ...dependencies, vault, propose });
-    this.webhooks = new WebhookService({ ...dependencies, courier: this.courier, vault, propose });
+    this.cronRunner = new CronRunner({ ...dependencies, runs: this.runs, propose });
+    this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
+    this.webhookSender = new WebhookSender({ ...dependencies, vault, propose });
+    this.webhooks = new WebhookService({
+      ...dependencies,
+      webhookSender: this.webhookSender,
+      vault,
+      propose,
+    });
     this.triggers = new TriggerService({ ...dependencies, runs: this.runs, vault, propose });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
   }
@@ -276,12 +281,12 @@ export class Master {
     this.#autopilot.start();
     this.#retention.start();
     this.archiver.start();
-    this.succession.start();
-    this.#vault.start();
+    this.leaderTransfer.start();
+    this.#secrets.start();
     this.trainer.start();
     this.#backgroundProfiler.start();
-    this.timekeeper.start();
-    this.courier.start();
+    this.cronRunner.start();
+    this.webhookSender.start();
     this.files.start();
     this.functions.start();
     this.lambda.start();
@@ -295,12 +300,12 @@ export class Master {
     this.lambda.stop();
     this.functions.stop();
     this.files.stop();
-    this.courier.stop();
-    this.timekeeper.stop();
+    this.webhookSender.stop();
+    this.cronRunner.stop();
     this.#backgroundProfiler.stop();
     this.trainer.stop();
-    this.#vault.stop();
-    this.succession.stop();
+    this.#secrets.stop();
+    this.leaderTransfer.stop();
     this.archiver.stop();
     this.#retention.stop();
     this.#autopilot.stop();
@@ -314,8 +319,8 @@ export class Master {
 
   /** For who follows events; nothing depends on it. Of a cluster that is being founded nobody was master before. */
   #announce(): void {
-    const { clock, consensus, mesh, tables } = this.#deps;
-    if (tables.member(mesh.id) === undefined) return;
+    const { clock, consensus, mesh, stateStore } = this.#deps;
+    if (stateStore.member(mesh.id) === undefined) return;
     const { term } = consensus.status();
     void this.#propose({ type: 'master-begin', id: mesh.id, term, atMs: clock.nowMs() });
   }
@@ -355,7 +360,7 @@ export class Master {
 
   /** Tells also which join tokens were revoked with it. */
   async remove(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>> {
-    const member = this.#deps.tables.member(id);
+    const member = this.#deps.stateStore.member(id);
     if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
     if (id === this.#deps.mesh.id) {
       return fail({
@@ -363,7 +368,7 @@ export class Master {
         message: "the master can't be removed; stop it, and remove it once another node is master",
       });
     }
-    const { tokens } = this.#deps.tables;
+    const { tokens } = this.#deps.stateStore;
     const live = tokens.joinTokens().filter(({ revokedAtMs }) => revokedAtMs === null);
     const outcome = await this.#propose({ type: 'member-remove', id, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -388,7 +393,7 @@ export class Master {
     const outcome = await this.#propose({ type: 'model-select', version, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(undefined);
-    const known = [0, ...this.#deps.tables.models.versions.map((model) => model.version)];
+    const known = [0, ...this.#deps.stateStore.models.versions.map((model) => model.version)];
     return fail({
       code: 'NOT_FOUND',
       message: `there is no version ${version} of the model; known: ${known.join(', ')} (0: as shipped)`,
@@ -396,7 +401,7 @@ export class Master {
   }
 
   async deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
-    const unused = requireNoAlias(this.#deps.tables, id);
+    const unused = requireNoAlias(this.#deps.stateStore, id);
     if (!unused.ok) return unused;
     if (force) await this.arrays.cancelAllOf(id);
     const cancel = (run: string) => this.cancel(run);
@@ -406,11 +411,11 @@ export class Master {
   }
 
   async cancel(id: string): Promise<Answer<Run>> {
-    const run = this.#deps.tables.run(id) ?? (await this.#deps.history.run(id));
+    const run = this.#deps.stateStore.run(id) ?? (await this.#deps.history.run(id));
     if (!run) return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
     const outcome = await this.#propose({ type: 'run-cancel', runId: id, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
-    const after = this.#deps.tables.run(id) ?? run;
+    const after = this.#deps.stateStore.run(id) ?? run;
     if (!outcome.value.ok && isTerminal(after) && after.state !== 'cancelled') {
       return fail({ code: 'CONFLICT', message: `run ${id} has already finished (${after.state})` });
     }

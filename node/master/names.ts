@@ -9,7 +9,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../protocols/schema/webhook.ts';
 import type { Random } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 
 export interface QualifiedName {
   readonly tenant: string;
@@ -17,41 +17,44 @@ export interface QualifiedName {
 }
 
 /** Resolves NAME to the newest version, NAME@VERSION to that version, and NAME@ALIAS to the alias's main version. */
-export function resolveFunction(tables: Pick<Tables, 'taskNamed'>, wanted: QualifiedName): Answer<Task> {
-  const task = tables.taskNamed(wanted.name, wanted.tenant);
+export function resolveFunction(
+  stateStore: Pick<StateStore, 'taskNamed'>,
+  wanted: QualifiedName,
+): Answer<Task> {
+  const task = stateStore.taskNamed(wanted.name, wanted.tenant);
   if (task) return succeed(task);
   const alias = parseAlias(wanted.name);
   return unknownName(
-    alias && tables.taskNamed(alias.functionName, wanted.tenant) ? 'alias' : 'function',
+    alias && stateStore.taskNamed(alias.functionName, wanted.tenant) ? 'alias' : 'function',
     wanted,
   );
 }
 
 /** Resolves the version for one run. For an alias with a canary, each call draws anew. */
 export function drawFunction(
-  tables: Pick<Tables, 'taskNamed' | 'aliasNamed' | 'task'>,
+  stateStore: Pick<StateStore, 'taskNamed' | 'aliasNamed' | 'task'>,
   wanted: QualifiedName,
   random: Pick<Random, 'next'>,
 ): Answer<Task> {
-  const canary = tables.aliasNamed(wanted.name, wanted.tenant)?.canary;
-  const task = canary && selectsCanary(canary, random.next()) ? tables.task(canary.taskId) : undefined;
-  return task ? succeed(task) : resolveFunction(tables, wanted);
+  const canary = stateStore.aliasNamed(wanted.name, wanted.tenant)?.canary;
+  const task = canary && selectsCanary(canary, random.next()) ? stateStore.task(canary.taskId) : undefined;
+  return task ? succeed(task) : resolveFunction(stateStore, wanted);
 }
 
 export function resolveSchedule(
-  tables: Pick<Tables, 'schedules'>,
+  stateStore: Pick<StateStore, 'schedules'>,
   wanted: QualifiedName,
 ): Answer<ScheduleState> {
-  const state = tables.schedules.named(wanted.name, wanted.tenant);
+  const state = stateStore.schedules.named(wanted.name, wanted.tenant);
   return state ? succeed(state) : unknownName('schedule', wanted);
 }
 
 /** The names of cluster-wide webhooks belong to the default tenant. */
 export function resolveWebhook(
-  tables: Pick<Tables, 'webhooks'>,
+  stateStore: Pick<StateStore, 'webhooks'>,
   wanted: QualifiedName,
 ): Answer<WebhookState> {
-  const state = tables.webhooks
+  const state = stateStore.webhooks
     .all()
     .find(({ webhook }) => webhook.name === wanted.name && tenantOf(webhook) === wanted.tenant);
   return state ? succeed(state) : unknownName('webhook', wanted);

@@ -6,7 +6,7 @@ import { joinCredential, joinKey } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 
 export interface DoorOptions {
@@ -15,7 +15,7 @@ export interface DoorOptions {
 }
 
 export interface DoorDependencies {
-  readonly tables: Pick<Tables, 'member' | 'tokens'>;
+  readonly stateStore: Pick<StateStore, 'member' | 'tokens'>;
   /** Whether this node has applied all committed entries. Until it has, an unknown token may simply be new. */
   readonly caughtUp: () => boolean;
   readonly clock: Clock;
@@ -39,22 +39,22 @@ export class Door {
    */
   get credential(): TokenCredential | null {
     const own = this.#credential;
-    const token = own === null ? undefined : this.#deps.tables.tokens.join(own.bearer.id);
+    const token = own === null ? undefined : this.#deps.stateStore.tokens.join(own.bearer.id);
     return token && token.revokedAtMs !== null ? null : own;
   }
 
   /** @param bearer the peer that presents the token */
   known(id: TokenId, bearer: NodeId): Known | null | 'not-ready' {
-    const { tables, caughtUp, clock } = this.#deps;
-    const token = tables.tokens.join(id);
+    const { stateStore, caughtUp, clock } = this.#deps;
+    const token = stateStore.tokens.join(id);
     if (!token) {
       // Accept the founder's own token before it has been committed.
-      if (tables.tokens.joinTokens().length === 0 && id === this.#credential?.bearer.id) return this.#own;
+      if (stateStore.tokens.joinTokens().length === 0 && id === this.#credential?.bearer.id) return this.#own;
       return caughtUp() ? null : 'not-ready';
     }
     const fault = faultOf(token, clock.nowMs());
     // An existing member may have missed the response to its join. It adds no node, so only revocation blocks it.
-    const isForgiven = fault !== 'REVOKED' && tables.member(bearer) !== undefined;
+    const isForgiven = fault !== 'REVOKED' && stateStore.member(bearer) !== undefined;
     return { key: token.key, refusal: isForgiven || fault === 'UNKNOWN_TOKEN' ? null : fault };
   }
 }

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { tokenId } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { loadToken } from './token.ts';
 
 /** Polling interval. Operators can add or remove token files at any time. */
@@ -20,7 +20,7 @@ export interface HeldTokenOptions {
 }
 
 export interface HeldTokenDependencies {
-  readonly tables: Pick<Tables, 'tokens' | 'onApplied' | 'onReplaced'>;
+  readonly stateStore: Pick<StateStore, 'tokens' | 'onApplied' | 'onReplaced'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -43,14 +43,14 @@ export class HeldToken {
   }
 
   start(): void {
-    const { clock, tables } = this.#deps;
+    const { clock, stateStore } = this.#deps;
     const ends = ['token-revoke', 'join-token-put', 'member-remove'];
     this.#stops = [
       clock.every(LOOK_MS, () => void this.look()),
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (ends.includes(type)) this.#lookSoon();
       }),
-      tables.onReplaced(() => this.#lookSoon()),
+      stateStore.onReplaced(() => this.#lookSoon()),
     ];
     this.#lookSoon();
   }
@@ -83,7 +83,7 @@ export class HeldToken {
   async #revokedIn(file: string): Promise<TokenId | null> {
     const token = await loadToken(file, false);
     const id = token.ok ? tokenId(token.value) : null;
-    const known = id === null ? undefined : this.#deps.tables.tokens.join(id);
+    const known = id === null ? undefined : this.#deps.stateStore.tokens.join(id);
     return known && known.revokedAtMs !== null ? id : null;
   }
 

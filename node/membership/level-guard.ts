@@ -14,12 +14,12 @@ import {
 import type { LogStore } from '../consensus/log-store.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { StartError } from '../daemon/preflight.ts';
-import type { Tables } from '../state/tables.ts';
-import type { CapacityBoard } from './capacity-board.ts';
+import type { StateStore } from '../state/state-store.ts';
+import type { NodeStatusCache } from './node-status-cache.ts';
 
 export interface LevelGuardDependencies {
-  readonly tables: Pick<Tables, 'featureLevel' | 'onApplied' | 'onReplaced'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'onApplied' | 'onReplaced'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly store: Pick<LogStore, 'requireFeatureLevel'>;
   readonly onFatal: (error: Error) => void;
 }
@@ -30,29 +30,29 @@ export class LevelGuard {
   /** The guard must exist before the log is replayed. */
   constructor(dependencies: LevelGuardDependencies) {
     this.#deps = dependencies;
-    dependencies.tables.onApplied((command, { ok }) => {
+    dependencies.stateStore.onApplied((command, { ok }) => {
       if (ok && command.type === 'feature-level') this.#record();
     });
-    dependencies.tables.onReplaced(() => this.#record());
+    dependencies.stateStore.onReplaced(() => this.#record());
   }
 
   /** No Raft messages are exchanged with an outdated peer, so it can neither lead nor receive entries. */
   isOutdated(peer: NodeId): boolean {
-    const notice = this.#deps.board.get(peer)?.notice;
-    return notice !== undefined && advertisedLevel(notice) < this.#deps.tables.featureLevel;
+    const notice = this.#deps.statusCache.get(peer)?.notice;
+    return notice !== undefined && advertisedLevel(notice) < this.#deps.stateStore.featureLevel;
   }
 
   /** Marks the notice of an outdated member so that it gets no runs and its status gives the reason. */
   screen(notice: CapacityNotice): CapacityNotice {
-    const { featureLevel } = this.#deps.tables;
+    const { featureLevel } = this.#deps.stateStore;
     const level = advertisedLevel(notice);
     if (level >= featureLevel) return notice;
     return { ...notice, takesRuns: false, troubles: [upgradeAdvice(level, featureLevel)] };
   }
 
   #record(): void {
-    const { tables, store, onFatal } = this.#deps;
-    const level = tables.featureLevel;
+    const { stateStore, store, onFatal } = this.#deps;
+    const level = stateStore.featureLevel;
     if (level > BASE_LEVEL) store.requireFeatureLevel(level).catch(onFatal);
     if (level > SUPPORTED_LEVEL) onFatal(new StartError('MEMBERSHIP', upgradeAdvice(SUPPORTED_LEVEL, level)));
   }

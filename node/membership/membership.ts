@@ -16,7 +16,7 @@ import type { LogStore } from '../consensus/log-store.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { type ClusterIdentity, loadIdentity, saveIdentity } from './cluster-identity.ts';
 import { type Discovery, plain } from './discovery.ts';
@@ -57,7 +57,7 @@ export interface MembershipDependencies {
     Consensus<ApplyResult>,
     'status' | 'onChange' | 'bootstrap' | 'reset' | 'introduce'
   >;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   /** Expands the `join` targets. */
   readonly discovery: Pick<Discovery, 'find'>;
   /** Stores the cluster identity. */
@@ -110,7 +110,7 @@ export class Membership {
     });
     // Subscribe before the log is replayed, so that a removal in it is not missed.
     this.#stops.push(
-      dependencies.tables.onApplied((command, result) => {
+      dependencies.stateStore.onApplied((command, result) => {
         if (!result.ok || !command.type.startsWith('member-')) return;
         if (command.type === 'member-remove' && command.id === dependencies.mesh.id) this.#onRemoved();
         const put = command.type === 'member-put' || command.type === 'member-admit';
@@ -118,10 +118,10 @@ export class Membership {
         this.#followTable();
         void this.#announce();
       }),
-      dependencies.tables.onReplaced(() => {
-        const { tables, mesh } = dependencies;
-        if (tables.member(mesh.id) !== undefined) this.#onPut();
-        else if (tables.tokens.removedAt(mesh.id) !== null) this.#onRemoved();
+      dependencies.stateStore.onReplaced(() => {
+        const { stateStore, mesh } = dependencies;
+        if (stateStore.member(mesh.id) !== undefined) this.#onPut();
+        else if (stateStore.tokens.removedAt(mesh.id) !== null) this.#onRemoved();
         this.#followTable();
       }),
     );
@@ -223,7 +223,7 @@ export class Membership {
 
   /** The peers that the mesh admits. */
   knownPeers(): readonly KnownPeer[] {
-    const members = this.#deps.tables.members();
+    const members = this.#deps.stateStore.members();
     const before = this.#identity?.peers ?? [];
     const isMember = members.some((member) => member.id === this.#deps.mesh.id);
     const { voters, learners } = this.#deps.consensus.status().configuration;
@@ -248,7 +248,7 @@ export class Membership {
     if (this.#removed) return refuse('REMOVED', REMOVED);
     if (this.#identity?.clusterId === clusterId)
       return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
-    if (this.#identity && !(this.#identity.founder && this.#deps.tables.isEmpty)) {
+    if (this.#identity && !(this.#identity.founder && this.#deps.stateStore.isEmpty)) {
       return refuse(
         'NOT_EMPTY',
         'that node belongs to another cluster, or has tasks or tokens of its own; only an unused node can be added',
@@ -270,7 +270,7 @@ export class Membership {
       return succeed(undefined);
     // The log is empty after a crash during an earlier attempt to leave.
     if (this.#deps.consensus.status().lastIndex > 0) await this.#untilReady();
-    if (!this.#deps.tables.isEmpty) {
+    if (!this.#deps.stateStore.isEmpty) {
       return fail({
         code: 'OTHER_CLUSTER',
         message:
@@ -304,7 +304,7 @@ export class Membership {
   }
 
   #needsJoining(): boolean {
-    const member = this.#deps.tables.member(this.#deps.mesh.id);
+    const member = this.#deps.stateStore.member(this.#deps.mesh.id);
     return !this.#stopped && !this.#removed && !member && !this.#identity?.founder;
   }
 
@@ -345,7 +345,7 @@ export class Membership {
   /** Sends the master this node's row if its name, addresses or API token hash differ from the members table. */
   async #announce(): Promise<void> {
     const { leader, configuration } = this.#deps.consensus.status();
-    const known = this.#deps.tables.member(this.#deps.mesh.id);
+    const known = this.#deps.stateStore.member(this.#deps.mesh.id);
     const isFirst = configuration.voters.includes(this.#deps.mesh.id);
     if (this.#announcing || this.#removed || leader === null || (!known && !isFirst)) return;
     const self = this.self();

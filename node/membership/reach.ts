@@ -3,7 +3,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import type { Mesh } from '../mesh/types.ts';
 import { hostOf, isLoopback, parseTarget, portOf } from '../net/addresses.ts';
 import { isPlain } from '../net/join-targets.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 
 /** The reported location of a node of this cluster. */
 export interface Place {
@@ -54,7 +54,7 @@ export async function placesOf(targets: readonly string[]): Promise<readonly Pla
 
 export interface ReachDependencies {
   readonly mesh: Pick<Mesh, 'id' | 'addresses'>;
-  readonly tables: Pick<Tables, 'members'>;
+  readonly stateStore: Pick<StateStore, 'members'>;
   readonly here?: () => ReadonlySet<string>;
 }
 
@@ -69,8 +69,8 @@ export class Reach {
 
   /** A health warning for the operator, or null. */
   get trouble(): string | null {
-    const { mesh, tables, here = hostsHere } = this.#deps;
-    const members = tables
+    const { mesh, stateStore, here = hostsHere } = this.#deps;
+    const members = stateStore
       .members()
       .filter(({ id }) => id !== mesh.id)
       .map(({ name, addresses }) => ({ name, hosts: addresses.map(hostOf) }));

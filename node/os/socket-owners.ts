@@ -32,13 +32,13 @@ interface Search {
 }
 
 export class SocketOwners {
-  readonly #tables: { readonly ipv4: string; readonly ipv6: string };
+  readonly #stateStore: { readonly ipv4: string; readonly ipv6: string };
   #waiting: Search[] = [];
   #looking = false;
 
   /** @param tables for tests: where the tables lie */
-  constructor(tables: { readonly ipv4: string; readonly ipv6: string } = TABLES) {
-    this.#tables = tables;
+  constructor(stateStore: { readonly ipv4: string; readonly ipv6: string } = TABLES) {
+    this.#stateStore = stateStore;
   }
 
   /**
@@ -67,7 +67,7 @@ export class SocketOwners {
   async listenersOn(port: number): Promise<readonly number[]> {
     const owners: number[] = [];
     const suffix = `:${toHex(port, 4)}`;
-    for (const path of Object.values(this.#tables)) {
+    for (const path of Object.values(this.#stateStore)) {
       await eachRow(path, (row) => {
         const [, local, , state] = row.trim().split(/\s+/);
         if (state === LISTENING && local?.endsWith(suffix)) owners.push(Number(row.trim().split(/\s+/)[7]));
@@ -99,7 +99,7 @@ export class SocketOwners {
     }
     const [first] = wanted.keys();
     if (first === undefined) return;
-    await eachRow(this.#tables[family], (row) => {
+    await eachRow(this.#stateStore[family], (row) => {
       const start = row.indexOf(':') + 2;
       const key = row.slice(start, start + first.length);
       const search = wanted.get(key);

@@ -26,7 +26,7 @@ import {
 } from '../../protocols/schema/fields.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
 import { WireError } from '../../protocols/wire/error.ts';
-import { Tables } from '../state/tables.ts';
+import { StateStore } from '../state/state-store.ts';
 
 /** The format version, a single digit. A format change takes the next number and must still read the earlier ones. */
 const FORMAT = 1;
@@ -72,7 +72,7 @@ export interface VerifiedBackup {
 }
 
 export interface Backup extends VerifiedBackup {
-  readonly tables: Tables;
+  readonly tables: StateStore;
 }
 
 /** The description of a backup that is shown to users. */
@@ -238,7 +238,7 @@ export function withTables(backup: VerifiedBackup): Backup {
     throw new BackupError(
       `the backup needs feature level ${featureLevel}, but this fsched supports ${SUPPORTED_LEVEL}: restore it with a later version`,
     );
-  const tables = new Tables();
+  const tables = new StateStore();
   const restoration = tables.restore();
   try {
     for (const chunk of backup.chunks) restoration.take(chunk);

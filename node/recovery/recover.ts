@@ -11,7 +11,7 @@ import type { Entry, NodeId } from '../consensus/types.ts';
 import type { Clock, Random } from '../lib/ports.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import { loadKey } from '../mesh/key-file.ts';
-import { Tables } from '../state/tables.ts';
+import { StateStore } from '../state/state-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { assertUnused, type Salvage, salvageLog } from '../store/log-salvage.ts';
 import { foundAnew } from './found-anew.ts';
@@ -73,24 +73,24 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   if (salvage?.lastIndex === 0) throw new RecoveryError(`nothing is left of the log: ${salvage.why}`);
   await using store = await openLevelLogStore({ directory });
   const { hardState, base, entries, image } = await store.load();
-  const tables = await tablesOf(store, image, entries);
+  const stateStore = await tablesOf(store, image, entries);
   const lastIndex = entries.at(-1)?.index ?? base.index;
-  if (tables.member(node) === undefined) {
+  if (stateStore.member(node) === undefined) {
     const advice = 'recover another one that was a member, or start this one with an empty data directory';
     throw new RecoveryError(`this node is not a member of the cluster in its log; ${advice}`);
   }
   const withoutFile: string[] = [];
-  for (const { name, sha256 } of tables.tasks())
+  for (const { name, sha256 } of stateStore.tasks())
     await access(join(dataDir, 'blobs', sha256)).catch(() => void withoutFile.push(name));
-  const others = tables.members().filter(({ id }) => id !== node);
+  const others = stateStore.members().filter(({ id }) => id !== node);
   const recovery: Recovery = {
     node,
     clusterId: (await loadIdentity(store).catch(() => null))?.clusterId ?? null,
     newClusterId: ports.random.id(),
     lastIndex,
     uncommitted: Math.max(0, lastIndex - Math.max(hardState.commitIndex, image?.at.index ?? 0)),
-    tasks: tables.tasks().length,
-    runs: [...tables.runs()].length + tables.archive.runCount,
+    tasks: stateStore.tasks().length,
+    runs: [...stateStore.runs()].length + stateStore.archive.runCount,
     removed: others.map(({ id, name }) => ({ id, name })),
     withoutFile,
     salvage,
@@ -106,9 +106,9 @@ async function tablesOf(
   store: Pick<LogStore, 'readChunk'>,
   image: Image | null,
   entries: readonly Entry[],
-): Promise<Tables> {
-  const tables = new Tables();
-  const restoration = tables.restore();
+): Promise<StateStore> {
+  const stateStore = new StateStore();
+  const restoration = stateStore.restore();
   for (let number = 0; image !== null && number < image.chunks; number += 1) {
     const chunk = await store.readChunk(image.at.index, number);
     if (chunk === null) throw new RecoveryError("the log's snapshot is incomplete");
@@ -117,7 +117,7 @@ async function tablesOf(
   restoration.finish();
   for (const entry of entries) {
     const isNews = entry.index > (image?.at.index ?? 0);
-    if (entry.kind === 'command' && isNews) tables.apply(entry.data, entry.index);
+    if (entry.kind === 'command' && isNews) stateStore.apply(entry.data, entry.index);
   }
-  return tables;
+  return stateStore;
 }

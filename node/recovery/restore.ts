@@ -63,7 +63,7 @@ async function assertEmpty(dataDir: string): Promise<void> {
 
 /** Writes a log that begins with the backup's snapshot and continues as the log of a single-node cluster. */
 async function writeLog(
-  { head, chunks, tables }: Backup,
+  { head, chunks, tables: stateStore }: Backup,
   directory: string,
   ports: RecoveryPorts,
 ): Promise<Pick<Restored, 'node' | 'newClusterId'>> {
@@ -80,7 +80,7 @@ async function writeLog(
   const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   const hardState = { term, votedFor: node, commitIndex: index };
   await store.begin({ image: { at, chunks: chunks.length, bytes }, base: at, hardState });
-  const founding = { node, clusterId, newClusterId, lastIndex: index, removed: tables.members() };
+  const founding = { node, clusterId, newClusterId, lastIndex: index, removed: stateStore.members() };
   await foundAnew(store, { ...founding, term: term + 1, action: 'restore' }, ports.clock.nowMs());
   return { node, newClusterId };
 }

@@ -4,14 +4,14 @@ import type { Command } from '../../protocols/schema/command.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { ContentionTracker } from './filters/contention.ts';
 import { NodeFitness } from './filters/platform.ts';
 import { RuntimeFilter } from './filters/runtime.ts';
 import { SlowNodes } from './scores/slow-nodes.ts';
 
 export interface NodeHealthDependencies {
-  readonly tables: Pick<Tables, 'task' | 'runTimes'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'runTimes'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }

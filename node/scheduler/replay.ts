@@ -63,7 +63,7 @@ interface Ending extends Heaped {
 export function replay(
   past: readonly PastRun[],
   domains: readonly DomainOffer[],
-  { tenants, tables, ...cluster }: ReplayDependencies,
+  { tenants, stateStore, ...cluster }: ReplayDependencies,
   policy: Policy = 'fsched',
 ): Replay {
   let nowMs = past[0]?.run.spec.createdAtMs ?? 0;
@@ -72,7 +72,7 @@ export function replay(
   // Under `first-come` all runs count as one tenant, whose limits must not apply to them.
   const get = (name: string) => (policy === 'first-come' ? undefined : tenants.get(name));
   const shares = new FairShare({ tenants: { get, wayMsOn: () => 0 }, clock });
-  const limits = new ConcurrencyLimits({ tables });
+  const limits = new ConcurrencyLimits({ stateStore });
   const waiting = new RunQueue(shares, limits);
   const offers = new Offers(domains.map((domain) => ({ sharesPartitions: true, ...domain })));
   const scheduler = new Scheduler({}, { ...cluster, offers: () => offers, clock });

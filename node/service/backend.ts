@@ -53,7 +53,7 @@ import type {
   TaskView,
 } from '../rest/backend.ts';
 import { failureToError } from '../rest/errors.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { numbered } from '../state/task-versions.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { BlobKeeper } from '../store/blob-keeper.ts';
@@ -80,7 +80,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
     Consensus<ApplyResult>,
     'status' | 'onChange' | 'objections' | 'confirmLeadership'
   >;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: RunHistory;
   readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins' | 'openHttp' | 'join' | 'call'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
@@ -89,12 +89,12 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly events: EventFeed;
   readonly invoker: DirectInvocations;
   readonly host: ModelHost;
-  readonly bearers: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
+  readonly authenticator: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
   readonly isRemoved: () => boolean;
   /** For how long at most the tables have missed what was committed, ms; null: that isn't known. */
   readonly staleMs: () => number | null;
   /** Set while this node is being stopped: what that means. */
-  readonly farewell: () => string | null;
+  readonly shutdown: () => string | null;
   /** What the operator of this node must mend, a clause each. */
   readonly troubles: () => readonly string[];
   readonly limits?: () => LimitStatus | null;
@@ -177,17 +177,17 @@ export class DaemonBackend implements RestBackend {
   }
 
   onRunProgress(listener: (progress: RunProgress) => void): Cancel {
-    const { tables, master } = this.#deps;
-    return tables.onApplied((command, result) => {
-      const progress = master() && progressOf(command, result, tables);
+    const { stateStore, master } = this.#deps;
+    return stateStore.onApplied((command, result) => {
+      const progress = master() && progressOf(command, result, stateStore);
       if (progress) listener(progress);
     });
   }
 
   longestWaitSeconds(): number {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     const nowMs = clock.nowMs();
-    const oldest = tables
+    const oldest = stateStore
       .activeRuns()
       .find(
         (run) => run.state === 'queued' && run.spec.after === undefined && (run.notBeforeMs ?? 0) <= nowMs,
@@ -205,7 +205,8 @@ export class DaemonBackend implements RestBackend {
       enforcement: this.#deps.enforcement(),
       modelVersion: this.#deps.host.info().version,
       removed: this.#deps.isRemoved() ? REMOVED : null,
-      leaving: this.#deps.farewell() ?? (this.#deps.tables.isDrained(this.#deps.mesh.id) ? DRAINED : null),
+      leaving:
+        this.#deps.shutdown() ?? (this.#deps.stateStore.isDrained(this.#deps.mesh.id) ? DRAINED : null),
       troubles: this.#deps.troubles(),
       limits: this.#deps.limits?.() ?? null,
       room: this.#deps.room(),
@@ -214,9 +215,9 @@ export class DaemonBackend implements RestBackend {
     };
   }
 
-  bearer: RestBackend['bearer'] = (token, mayWait) => this.#deps.bearers.bearer(token, mayWait);
-  accessKey: RestBackend['accessKey'] = (id, mayWait) => this.#deps.bearers.accessKey(id, mayWait);
-  nodePrincipal: RestBackend['nodePrincipal'] = (id) => this.#deps.bearers.nodePrincipal(id);
+  bearer: RestBackend['bearer'] = (token, mayWait) => this.#deps.authenticator.bearer(token, mayWait);
+  accessKey: RestBackend['accessKey'] = (id, mayWait) => this.#deps.authenticator.accessKey(id, mayWait);
+  nodePrincipal: RestBackend['nodePrincipal'] = (id) => this.#deps.authenticator.nodePrincipal(id);
 
   async createTask(upload: Upload): Promise<Answer<Task>> {
     return this.#withMaster((master) => master.tasks.create(upload));
@@ -244,7 +245,7 @@ export class DaemonBackend implements RestBackend {
     });
 
   projects: RestBackend['projects'] = () =>
-    this.#deps.tables.projects.all().map((project) => viewProject(project, this.#deps.tables));
+    this.#deps.stateStore.projects.all().map((project) => viewProject(project, this.#deps.stateStore));
 
   planDeployment: RestBackend['planDeployment'] = (request) =>
     this.#withMaster((master) => master.functions.service.plan(request));
@@ -256,7 +257,7 @@ export class DaemonBackend implements RestBackend {
       return outcome;
     });
 
-  files: RestBackend['files'] = () => this.#deps.tables.files.all();
+  files: RestBackend['files'] = () => this.#deps.stateStore.files.all();
   uploadFile: RestBackend['uploadFile'] = (tenant, content) =>
     this.#withMaster((master) => master.files.upload(tenant, content));
   deleteFile: RestBackend['deleteFile'] = (tenant, sha256) =>
@@ -272,36 +273,36 @@ export class DaemonBackend implements RestBackend {
   }
 
   tasks(): readonly Task[] {
-    return numbered(this.#deps.tables.tasks().filter((task) => !task.staged && !isSuperseded(task)));
+    return numbered(this.#deps.stateStore.tasks().filter((task) => !task.staged && !isSuperseded(task)));
   }
 
   task(id: string): TaskView | null {
-    const task = this.#deps.tables.task(id);
+    const task = this.#deps.stateStore.task(id);
     return task && !task.staged ? this.#viewTask(task) : null;
   }
 
   functionNamed(name: QualifiedName): Answer<TaskView> {
-    const task = resolveFunction(this.#deps.tables, name);
+    const task = resolveFunction(this.#deps.stateStore, name);
     return task.ok ? succeed(this.#viewTask(task.value)) : task;
   }
 
   #viewTask(stored: Task): TaskView {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     const task =
-      tables.versionsOf(stored.name, tenantOf(stored)).find(({ id }) => id === stored.id) ?? stored;
-    const { drift } = taskEvidence(tables, task, clock.nowMs());
-    const lambdaResource = tables.lambdaResources.get({
+      stateStore.versionsOf(stored.name, tenantOf(stored)).find(({ id }) => id === stored.id) ?? stored;
+    const { drift } = taskEvidence(stateStore, task, clock.nowMs());
+    const lambdaResource = stateStore.lambdaResources.get({
       tenant: tenantOf(task),
       functionName: task.name,
       alias: null,
     });
-    return { task, profiles: tables.profiles(task.id), drift: viewDrift(drift), lambdaResource };
+    return { task, profiles: stateStore.profiles(task.id), drift: viewDrift(drift), lambdaResource };
   }
 
   aliases: RestBackend['aliases'] = (of) => {
-    const { tables } = this.#deps;
-    const aliases = of ? tables.aliases.ofFunction(of.name, of.tenant) : tables.aliases.all();
-    return aliases.map((alias) => viewAlias(tables, alias));
+    const { stateStore } = this.#deps;
+    const aliases = of ? stateStore.aliases.ofFunction(of.name, of.tenant) : stateStore.aliases.all();
+    return aliases.map((alias) => viewAlias(stateStore, alias));
   };
 
   changeAliases: RestBackend['changeAliases'] = (change) =>
@@ -354,12 +355,12 @@ export class DaemonBackend implements RestBackend {
     return (await this.#deps.history.run(id)) ?? null;
   }
 
-  expiredIn: RestBackend['expiredIn'] = (id) => this.#deps.tables.archive.expiredIn(id);
+  expiredIn: RestBackend['expiredIn'] = (id) => this.#deps.stateStore.archive.expiredIn(id);
 
   /** The watch sees only runs in memory, and a repeated request or a snapshot can lead to an archived one. */
   async #finished(id: string, signal: AbortSignal, waitMs: number | null): Promise<Answer<Run>> {
     const watched = await this.#deps.watch.finished(id, signal, waitMs);
-    if (this.#deps.tables.run(id) || (watched.ok && watched.value.finishedAtMs !== null)) return watched;
+    if (this.#deps.stateStore.run(id) || (watched.ok && watched.value.finishedAtMs !== null)) return watched;
     const found = await this.#deps.history.find(id);
     if (found.status === 'found') return succeed(found.run);
     return found.status === 'expired' ? fail(expiredRun(id)) : watched;
@@ -383,18 +384,20 @@ export class DaemonBackend implements RestBackend {
   }
 
   get arrays(): RestBackend['arrays'] {
-    return this.#deps.tables.arrays;
+    return this.#deps.stateStore.arrays;
   }
   changeArrays: RestBackend['changeArrays'] = (change) => this.#withMaster((master) => change(master.arrays));
 
   schedules(): readonly ScheduleView[] {
-    const { tables, master } = this.#deps;
-    return tables.schedules.all().map((state) => viewSchedule(state, tables, master()?.timekeeper ?? null));
+    const { stateStore, master } = this.#deps;
+    return stateStore.schedules
+      .all()
+      .map((state) => viewSchedule(state, stateStore, master()?.cronRunner ?? null));
   }
   scheduleNamed(name: QualifiedName): Answer<ScheduleView> {
-    const { tables, master } = this.#deps;
-    const state = resolveSchedule(tables, name);
-    return state.ok ? succeed(viewSchedule(state.value, tables, master()?.timekeeper ?? null)) : state;
+    const { stateStore, master } = this.#deps;
+    const state = resolveSchedule(stateStore, name);
+    return state.ok ? succeed(viewSchedule(state.value, stateStore, master()?.cronRunner ?? null)) : state;
   }
   createSchedule: RestBackend['createSchedule'] = (request, by) =>
     this.#withMaster((master) => master.schedules.create(request, by));
@@ -404,24 +407,24 @@ export class DaemonBackend implements RestBackend {
     this.#withMaster((master) => master.schedules.delete(name));
 
   webhooks: RestBackend['webhooks'] = () =>
-    viewWebhooks(this.#deps.tables, this.#deps.master()?.courier ?? null);
+    viewWebhooks(this.#deps.stateStore, this.#deps.master()?.webhookSender ?? null);
   createWebhook: RestBackend['createWebhook'] = (request, by) =>
     this.#withMaster((master) => master.webhooks.create(request, by));
   deleteWebhook: RestBackend['deleteWebhook'] = (name) =>
     this.#withMaster((master) => master.webhooks.delete(name));
 
   configuredUrl: RestBackend['configuredUrl'] = ({ tenant, name }) =>
-    this.#deps.tables.lambdaResources.at(tenant, name);
+    this.#deps.stateStore.lambdaResources.at(tenant, name);
   manageLambda: RestBackend['manageLambda'] = (work) =>
     this.#withMaster(async (master) => {
-      const before = this.#deps.tables.versions().tasks;
+      const before = this.#deps.stateStore.versions().tasks;
       const outcome = await work(master.lambda);
-      if (this.#deps.tables.versions().tasks !== before) await propagate(this.#deps);
+      if (this.#deps.stateStore.versions().tasks !== before) await propagate(this.#deps);
       return outcome;
     });
 
-  routeSets: RestBackend['routeSets'] = () => this.#deps.tables.routeSets.all();
-  routeSet: RestBackend['routeSet'] = (name) => this.#deps.tables.routeSets.named(name);
+  routeSets: RestBackend['routeSets'] = () => this.#deps.stateStore.routeSets.all();
+  routeSet: RestBackend['routeSet'] = (name) => this.#deps.stateStore.routeSets.named(name);
   changeRoutes: RestBackend['changeRoutes'] = (change) =>
     this.#withMaster(async (master) => {
       const outcome = await change(master.routes);
@@ -429,11 +432,11 @@ export class DaemonBackend implements RestBackend {
       return outcome;
     });
 
-  registryLogins: RestBackend['registryLogins'] = () => this.#deps.tables.registryLogins.all();
+  registryLogins: RestBackend['registryLogins'] = () => this.#deps.stateStore.registryLogins.all();
   changeLogins: RestBackend['changeLogins'] = (change) => this.#withMaster((master) => change(master.logins));
 
   triggers: RestBackend['triggers'] = () =>
-    this.#deps.tables.triggers
+    this.#deps.stateStore.triggers
       .all()
       .map((trigger) => this.#deps.master()?.triggers.view(trigger) ?? { trigger, status: null });
   createTrigger: RestBackend['createTrigger'] = (request) =>
@@ -452,7 +455,7 @@ export class DaemonBackend implements RestBackend {
   setLogLevel: RestBackend['setLogLevel'] = (id, level) =>
     this.#withMaster(() => setLogLevel(id, level, this.#deps));
   transferMaster: RestBackend['transferMaster'] = (to) =>
-    this.#withMaster(async (master) => master.succession.begin(to));
+    this.#withMaster(async (master) => master.leaderTransfer.begin(to));
 
   tokens: RestBackend['tokens'] = () => this.#deps.master()?.tokens.list() ?? [];
   createToken: RestBackend['createToken'] = (request, by) =>
@@ -463,7 +466,7 @@ export class DaemonBackend implements RestBackend {
   record: RestBackend['record'] = (deed) => this.#withMaster((master) => master.record(deed));
 
   auditTrail(sinceMs: number | null): readonly AuditEntry[] {
-    const wanted = this.#deps.tables.audit().filter(({ atMs }) => sinceMs === null || atMs >= sinceMs);
+    const wanted = this.#deps.stateStore.audit().filter(({ atMs }) => sinceMs === null || atMs >= sinceMs);
     return wanted.reverse();
   }
 
@@ -484,13 +487,13 @@ export class DaemonBackend implements RestBackend {
     this.#withMaster((master) => master.tenants.delete(name));
 
   predictor(): PredictorView {
-    const { tables, host } = this.#deps;
+    const { stateStore, host } = this.#deps;
     return {
       info: host.info(),
       generosity: this.generosity(),
-      current: tables.models.current,
-      versions: tables.models.versions,
-      dropped: tables.models.dropped,
+      current: stateStore.models.current,
+      versions: stateStore.models.versions,
+      dropped: stateStore.models.dropped,
       nodes: this.cluster().members.map(({ member, alive, capacity }) => ({
         member,
         alive,
@@ -511,7 +514,9 @@ export class DaemonBackend implements RestBackend {
   explain({ task: wanted, within, inputSize, maxSlowdown }: ExplainRequest): Promise<Answer<Explanation>> {
     return this.#withMaster<Explanation>(async (master) => {
       const found =
-        'id' in wanted ? this.#visibleTask(wanted.id, within) : resolveFunction(this.#deps.tables, wanted);
+        'id' in wanted
+          ? this.#visibleTask(wanted.id, within)
+          : resolveFunction(this.#deps.stateStore, wanted);
       if (!found.ok) return found;
       const task = found.value;
       const plan = await master.planner.plan(task, { command: null, inputSize, maxSlowdown });
@@ -520,7 +525,7 @@ export class DaemonBackend implements RestBackend {
         task,
         inputSize,
         maxSlowdown,
-        profiles: this.#deps.tables.profiles(task.id),
+        profiles: this.#deps.stateStore.profiles(task.id),
         enforced: master.scheduler.domains().some(({ isEnforced }) => isEnforced),
         plan: (limit) => master.planner.plan(task, { command: null, inputSize, maxSlowdown: limit }),
       });
@@ -530,7 +535,7 @@ export class DaemonBackend implements RestBackend {
   }
 
   #visibleTask(taskId: string, within: string | null): Answer<Task> {
-    const task = taskOf(this.#deps.tables, { taskId, within });
+    const task = taskOf(this.#deps.stateStore, { taskId, within });
     if (task) return succeed(task);
     return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
   }
@@ -568,7 +573,7 @@ export class DaemonBackend implements RestBackend {
       run,
       (cache) => this.#deps.master()?.planner.expectedWhereRun(run, cache)?.believed,
     );
-    const sizeFrom = this.#deps.tables.task(run.spec.taskId)?.settings?.sizeFrom;
+    const sizeFrom = this.#deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await this.#readValue(result.value));
     return { run, functionName, stdout, stderr, receipt, value, sizeFrom };
   }
@@ -580,7 +585,7 @@ export class DaemonBackend implements RestBackend {
   }
 
   #functionOf(run: Run): string | null {
-    return this.#deps.tables.task(run.spec.taskId)?.name ?? null;
+    return this.#deps.stateStore.task(run.spec.taskId)?.name ?? null;
   }
 
   #read(output: Output): Promise<Uint8Array | null> {

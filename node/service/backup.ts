@@ -7,12 +7,12 @@ import type { Consensus } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
 import { type BackupFile, writeBackup } from '../recovery/backup-file.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { BlobKeeper } from '../store/blob-keeper.ts';
 
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
-  readonly tables: Pick<Tables, 'snapshot' | 'archive' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'snapshot' | 'archive' | 'featureLevel'>;
   readonly keeper: Pick<BlobKeeper, 'named' | 'ensure' | 'blobsIn'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
   readonly clusterId: () => string | null;
@@ -21,9 +21,9 @@ export interface BackupDependencies {
 }
 
 export function openBackup(dependencies: BackupDependencies): Readable {
-  const { consensus, tables, keeper, clusterId, clock, logger } = dependencies;
+  const { consensus, stateStore, keeper, clusterId, clock, logger } = dependencies;
   const { appliedIndex: index, term } = consensus.status();
-  const { featureLevel } = tables;
+  const { featureLevel } = stateStore;
   const head = {
     clusterId: clusterId(),
     version: VERSION,
@@ -33,8 +33,8 @@ export function openBackup(dependencies: BackupDependencies): Readable {
     takenAtMs: clock.nowMs(),
   };
   // The blob names and the snapshot both reflect this moment, however late they are read.
-  const names = withArchived(keeper.named(), tables.archive.segments, keeper);
-  const content = writeBackup(head, inTurns(tables.snapshot()), filesOf(names, dependencies));
+  const names = withArchived(keeper.named(), stateStore.archive.segments, keeper);
+  const content = writeBackup(head, inTurns(stateStore.snapshot()), filesOf(names, dependencies));
   const backup = Readable.from(content);
   // Log the cause, because the client sees only a truncated stream.
   backup.on('error', (err) => logger.error({ err }, 'backup failed'));

@@ -7,11 +7,11 @@ import type { CapacityView, ClusterView, MemberView } from '../../protocols/sche
 import { OBJECTIONS } from '../consensus/objections.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { CapacityBoard } from '../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../membership/node-status-cache.ts';
 import { silenceMs } from '../membership/pace.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { hostOf, isLoopback } from '../net/addresses.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { holdersByNode, sumReservations } from './reservations.ts';
 
@@ -24,30 +24,30 @@ const DISTRUST_MS = 600_000;
 
 export interface ClusterViewDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'objections'>;
-  readonly tables: Tables;
-  readonly board: CapacityBoard;
+  readonly stateStore: StateStore;
+  readonly statusCache: NodeStatusCache;
   readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins'>;
   readonly clusterId: () => string | null;
   readonly clock: Clock;
 }
 
 export function viewCluster(dependencies: ClusterViewDependencies): ClusterView {
-  const { tables, consensus, clusterId } = dependencies;
+  const { stateStore, consensus, clusterId } = dependencies;
   const status = consensus.status();
-  const holders = holdersByNode(tables);
-  const members = tables.members().map((member) => ({
+  const holders = holdersByNode(stateStore);
+  const members = stateStore.members().map((member) => ({
     ...viewMember(member, status, dependencies),
-    drained: tables.isDrained(member.id),
+    drained: stateStore.isDrained(member.id),
     // A drain is complete only when the node's instances have finished their calls too.
     runs:
-      tables.lent.runsOn(member.id) +
-      (tables.isDrained(member.id) ? tables.instances.onNode(member.id).length : 0),
+      stateStore.lent.runsOn(member.id) +
+      (stateStore.isDrained(member.id) ? stateStore.instances.onNode(member.id).length : 0),
     lag: lagOf(member.id, status),
     reserved: sumReservations(
       holders.get(member.id) ?? [],
-      dependencies.board.get(member.id)?.notice.domains ?? [],
+      dependencies.statusCache.get(member.id)?.notice.domains ?? [],
     ),
-    instances: tables.instances
+    instances: stateStore.instances
       .onNode(member.id)
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
@@ -59,12 +59,12 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
   ];
   return {
     clusterId: clusterId(),
-    featureLevel: tables.featureLevel,
+    featureLevel: stateStore.featureLevel,
     consensus: status,
     members,
-    versions: tables.versions(),
-    queued: tables.queueLength,
-    running: tables.placedCount,
+    versions: stateStore.versions(),
+    queued: stateStore.queueLength,
+    running: stateStore.placedCount,
     health: { state: reasons.length === 0 ? 'healthy' : 'degraded', reasons },
   };
 }
@@ -74,9 +74,9 @@ function viewMember(
   status: ConsensusStatus,
   dependencies: ClusterViewDependencies,
 ): MemberView {
-  const { board, mesh, clock, tables } = dependencies;
-  const aliveMs = silenceMs(tables.members().length) - SOONER_MS;
-  const heard = board.get(member.id);
+  const { statusCache, mesh, clock, stateStore } = dependencies;
+  const aliveMs = silenceMs(stateStore.members().length) - SOONER_MS;
+  const heard = statusCache.get(member.id);
   const peer = mesh.peers().find(({ id }) => id === member.id);
   const lastHeardAtMs = Math.max(heard?.heardAtMs ?? -1, peer?.lastHeardAtMs ?? -1);
   const lastHeardMs = lastHeardAtMs < 0 ? null : Math.max(0, clock.monotonicMs() - lastHeardAtMs);
@@ -153,10 +153,10 @@ function twinReasons(
 /** Reports members whose clock differs from the median. */
 function clockReasons(
   members: readonly MemberView[],
-  { board }: Pick<ClusterViewDependencies, 'board'>,
+  { statusCache }: Pick<ClusterViewDependencies, 'statusCache'>,
 ): string[] {
   const told = members.flatMap((each) => {
-    const aheadMs = each.alive ? (board.get(each.member.id)?.aheadMs ?? null) : null;
+    const aheadMs = each.alive ? (statusCache.get(each.member.id)?.aheadMs ?? null) : null;
     return aheadMs === null ? [] : [{ ...each, aheadMs }];
   });
   const sorted = told.map(({ aheadMs }) => aheadMs).toSorted((a, b) => a - b);

@@ -6,12 +6,12 @@ import type { Clock, Logger } from '../lib/ports.ts';
 import type { Master } from '../master/master.ts';
 import type { JoinFailure, Mesh } from '../mesh/types.ts';
 import { parseTarget } from '../net/addresses.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 
 export interface InvitationDependencies {
   readonly master: () => Master | null;
   readonly mesh: Pick<Mesh, 'join'>;
-  readonly tables: Pick<Tables, 'member'>;
+  readonly stateStore: Pick<StateStore, 'member'>;
   readonly clusterId: () => string | null;
   readonly knownPeers: () => readonly KnownPeer[];
   readonly clock: Clock;
@@ -43,7 +43,8 @@ export async function invite(host: string, dependencies: InvitationDependencies)
   if (!outcome.ok) {
     const { code, message, peer } = outcome.error;
     // A node that is already a member needs no token, so the invitation succeeds.
-    const known = code === 'NO_TOKEN' && peer !== undefined ? dependencies.tables.member(peer) : undefined;
+    const known =
+      code === 'NO_TOKEN' && peer !== undefined ? dependencies.stateStore.member(peer) : undefined;
     if (known) return succeed(known);
     logger.info({ target: host, code, reason: message }, 'invitation failed');
     if (code === 'SELF') return fail({ code: 'CONFLICT', message: `${host} is this node itself` });

@@ -2,11 +2,11 @@ import type { LogLevel } from '../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 
 export interface LogLevelDependencies {
-  readonly tables: Pick<Tables, 'member'>;
+  readonly stateStore: Pick<StateStore, 'member'>;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
   readonly mesh: Pick<Mesh, 'call'>;
 }
@@ -15,9 +15,9 @@ export interface LogLevelDependencies {
 export async function setLogLevel(
   id: NodeId,
   level: LogLevel,
-  { tables, consensus, mesh }: LogLevelDependencies,
+  { stateStore, consensus, mesh }: LogLevelDependencies,
 ): Promise<Answer<void>> {
-  const member = tables.member(id);
+  const member = stateStore.member(id);
   if (member === undefined)
     return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
   const masterTerm = consensus.status().term;

@@ -7,7 +7,7 @@ import type { Consensus } from '../consensus/types.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 
 const TIMEOUT_MS = 2_000;
@@ -15,15 +15,15 @@ const POLL_MS = 5;
 
 interface PropagationDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  readonly tables: Pick<Tables, 'members' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'members' | 'featureLevel'>;
   readonly mesh: Pick<Mesh, 'call'>;
   readonly clock: Clock;
 }
 
-export async function propagate({ consensus, tables, mesh }: PropagationDependencies): Promise<void> {
-  if (!supports(tables.featureLevel, 'instances')) return;
+export async function propagate({ consensus, stateStore, mesh }: PropagationDependencies): Promise<void> {
+  if (!supports(stateStore.featureLevel, 'instances')) return;
   const request = { type: 'await-applied', index: consensus.status().commitIndex } as const;
-  await Promise.all(tables.members().map(({ id }) => mesh.call(id, request, { timeoutMs: TIMEOUT_MS })));
+  await Promise.all(stateStore.members().map(({ id }) => mesh.call(id, request, { timeoutMs: TIMEOUT_MS })));
 }
 
 export async function awaitApplied(

@@ -4,7 +4,7 @@ import type { Assignment, RunSpec } from '../../protocols/schema/run.ts';
 import type { MemberView } from '../../protocols/schema/views.ts';
 import { reservedCpus, roundCpus } from '../state/cpus.ts';
 import { isAlone } from '../state/lent-ways.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 
 interface Holder {
   readonly spec: RunSpec;
@@ -12,12 +12,12 @@ interface Holder {
 }
 
 /** The runs of one lane share a reservation, so only one of them is listed. */
-export function holdersByNode(tables: Tables): ReadonlyMap<string, readonly Holder[]> {
+export function holdersByNode(stateStore: StateStore): ReadonlyMap<string, readonly Holder[]> {
   const lanes = new Map<string, Holder>();
-  for (const { spec, assignment, state } of tables.activeRuns())
+  for (const { spec, assignment, state } of stateStore.activeRuns())
     if (assignment !== null && state !== 'queued')
       lanes.set(assignment.lane ?? spec.id, { spec, assignment });
-  const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
+  const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
   return Map.groupBy([...lanes.values(), ...instances], ({ assignment }) => assignment.node);
 }
 

@@ -6,7 +6,7 @@ import { isWithin } from '../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../history/run-history.ts';
 import { sumOf } from '../history/segment.ts';
 import type { RunFilter } from '../rest/backend.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
 import { taskMatcher, textMatcher } from './run-search.ts';
 
@@ -17,17 +17,17 @@ const serialOf = (run: Run | undefined): number => run?.serial ?? 0;
 
 export async function listRuns(
   filter: RunFilter,
-  { tables, history }: { readonly tables: Tables; readonly history: RunHistory },
+  { stateStore, history }: { readonly stateStore: StateStore; readonly history: RunHistory },
 ): Promise<Page> {
   const search = filter.search?.trim() ?? '';
-  const hasTask = taskMatcher(filter, tables);
+  const hasTask = taskMatcher(filter, stateStore);
   const passes = (run: Run): boolean => matchesFilter(run, filter) && hasTask(run.spec.taskId);
   // A whole id is found through the index, however old the run is.
   const exact = search === '' ? undefined : await history.run(search);
   if (exact && passes(exact)) return { runs: [exact], total: 1, next: null };
-  const hasText = textMatcher(search, tables);
+  const hasText = textMatcher(search, stateStore);
   const isWanted = (run: Run): boolean => passes(run) && hasText(run);
-  if (tables.archive.segments.length === 0) return pageOfRuns([...tables.runs()], filter, isWanted);
+  if (stateStore.archive.segments.length === 0) return pageOfRuns([...stateStore.runs()], filter, isWanted);
   const { after, limit } = filter;
   const anchor = after && (await history.run(after.id));
   // If the last run of the previous page has expired, its creation time stands in for it.
@@ -36,8 +36,8 @@ export async function listRuns(
   const isCandidate = (run: Run): boolean => isOlder(serialOf(run), run.spec.createdAtMs);
 
   const count = (segment: Segment): number => countMatches(segment, filter, hasTask);
-  const recent = [...tables.runs()].filter(isWanted);
-  const segments = tables.archive.segments
+  const recent = [...stateStore.runs()].filter(isWanted);
+  const segments = stateStore.archive.segments
     .filter((segment) => count(segment) > 0)
     .sort((a, b) => b.maxSerial - a.maxSerial);
   const unsearched = search === '' ? 0 : sumOf(segments.splice(SEARCHED_SEGMENTS), count);

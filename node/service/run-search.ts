@@ -2,27 +2,27 @@
 
 import type { Run } from '../../protocols/schema/run.ts';
 import type { RunFilter } from '../rest/backend.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { numbered } from '../state/task-versions.ts';
 
 export function taskMatcher(
   { taskId, function: wanted }: RunFilter,
-  tables: Tables,
+  stateStore: StateStore,
 ): (id: string) => boolean {
-  const versions = wanted && new Set(tables.versionsOf(wanted.name, wanted.tenant).map(({ id }) => id));
+  const versions = wanted && new Set(stateStore.versionsOf(wanted.name, wanted.tenant).map(({ id }) => id));
   return (id) => (taskId ?? id) === id && (versions?.has(id) ?? true);
 }
 
 /** Every word must start the run's id or its node's id, or occur in its NAME@VERSION, node name or error. */
-export function textMatcher(search: string, tables: Tables): (run: Run) => boolean {
+export function textMatcher(search: string, stateStore: StateStore): (run: Run) => boolean {
   const words = search.toLowerCase().match(/\S+/g);
   if (words === null) return () => true;
-  const tasks = numbered(tables.tasks().filter(({ staged }) => !staged));
+  const tasks = numbered(stateStore.tasks().filter(({ staged }) => !staged));
   const labels = new Map(tasks.map(({ id, name, version }) => [id, `${name}@${version}`]));
   return ({ spec, assignment, error }) => {
     const node = assignment?.node ?? '';
     const ids = [spec.id.toLowerCase(), node.toLowerCase()];
-    const text = [labels.get(spec.taskId), tables.member(node)?.name, error].join(' ').toLowerCase();
+    const text = [labels.get(spec.taskId), stateStore.member(node)?.name, error].join(' ').toLowerCase();
     return words.every((word) => text.includes(word) || ids.some((id) => id.startsWith(word)));
   };
 }

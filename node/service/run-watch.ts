@@ -4,28 +4,28 @@
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../lib/ports.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 
 type Waiter = (failure: ApiFailure | null) => void;
 
 export class RunWatch {
-  readonly #tables: Tables;
+  readonly #stateStore: StateStore;
   readonly #clock: Clock;
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #stops: readonly Cancel[];
 
-  constructor(dependencies: { readonly tables: Tables; readonly clock: Clock }) {
-    this.#tables = dependencies.tables;
+  constructor(dependencies: { readonly stateStore: StateStore; readonly clock: Clock }) {
+    this.#stateStore = dependencies.stateStore;
     this.#clock = dependencies.clock;
     this.#stops = [
-      this.#tables.onApplied((command) => {
+      this.#stateStore.onApplied((command) => {
         if (!('runId' in command) || this.#waiters.size === 0) return;
         // A speculative attempt ends with its original run.
-        const rival = this.#tables.run(command.runId)?.rival?.runId;
+        const rival = this.#stateStore.run(command.runId)?.rival?.runId;
         for (const runId of [command.runId, rival])
           if (runId !== undefined && this.#waiters.has(runId)) this.#wake(runId);
       }),
-      this.#tables.onReplaced(() => {
+      this.#stateStore.onReplaced(() => {
         for (const runId of [...this.#waiters.keys()]) this.#wake(runId);
       }),
     ];
@@ -49,12 +49,12 @@ export class RunWatch {
    * Returns the run when it finishes, or in its current state after `waitMs`. `signal` aborts the wait, not the run.
    */
   async finished(runId: string, signal: AbortSignal, waitMs: number | null = null): Promise<Answer<Run>> {
-    const run = this.#tables.run(runId);
+    const run = this.#stateStore.run(runId);
     if (!run) return fail({ code: 'NOT_FOUND', message: `there is no run ${runId}` });
     if (isTerminal(run) || waitMs === 0) return succeed(run);
     const failure = await this.#wait(runId, signal, waitMs);
     if (failure) return fail(failure);
-    return succeed(this.#tables.run(runId) ?? run);
+    return succeed(this.#stateStore.run(runId) ?? run);
   }
 
   #wait(runId: string, signal: AbortSignal, waitMs: number | null): Promise<ApiFailure | null> {
@@ -77,7 +77,7 @@ export class RunWatch {
   }
 
   #wake(runId: string): void {
-    const run = this.#tables.run(runId);
+    const run = this.#stateStore.run(runId);
     if (run && !isTerminal(run)) return;
     for (const waiter of [...(this.#waiters.get(runId) ?? [])]) waiter(null);
   }

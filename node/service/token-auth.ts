@@ -15,7 +15,7 @@ import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { RestBackend } from '../rest/backend.ts';
 import type { BearerFault, Principal } from '../rest/principal.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 
 /**
@@ -33,7 +33,7 @@ export interface TokenAuthenticatorOptions {
 }
 
 export interface TokenAuthenticatorDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   /** Whether this node's state may lack committed entries. */
   readonly mayLag: () => boolean;
   readonly clock: Clock;
@@ -64,12 +64,12 @@ export class TokenAuthenticator {
   constructor(options: TokenAuthenticatorOptions, dependencies: TokenAuthenticatorDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    dependencies.tables.onApplied(({ type }) => {
+    dependencies.stateStore.onApplied(({ type }) => {
       const isOfMember = type.startsWith('member-');
       if (isOfMember) this.#owners = null;
       if (isOfMember || type === 'api-token-put') for (const look of this.#waiting) look();
     });
-    dependencies.tables.onReplaced(() => {
+    dependencies.stateStore.onReplaced(() => {
       this.#owners = null;
       for (const look of this.#waiting) look();
     });
@@ -85,7 +85,7 @@ export class TokenAuthenticator {
     const id = tokenIdOfAccessKey(accessKeyId);
     if (id === null) return fail('UNKNOWN_TOKEN');
     return this.#decide(() => {
-      const token = this.#deps.tables.tokens.api(id);
+      const token = this.#deps.stateStore.tokens.api(id);
       if (token === undefined) return null;
       const secret = token.accessKey && secretOfAccessKey(accessKeyId, token.accessKey);
       if (!secret) return fail('UNKNOWN_TOKEN');
@@ -109,7 +109,7 @@ export class TokenAuthenticator {
   /** The principal for requests that a node makes without a token for callers it trusts. Null for a non-member. */
   nodePrincipal(id: NodeId | null): Principal | null {
     const { self, name } = this.#options;
-    const member = this.#deps.tables.member(id ?? self);
+    const member = this.#deps.stateStore.member(id ?? self);
     const isSelf = id === null || id === self;
     const known = { tokenId: null, trusted: isSelf, tenant: null };
     if (member) return { ...known, scope: scopeOf(member), who: `node ${member.name}` };
@@ -125,7 +125,7 @@ export class TokenAuthenticator {
   }
 
   #lookUp(shown: Shown): Outcome<Principal, BearerFault> | null {
-    const token = this.#deps.tables.tokens.api(shown.id);
+    const token = this.#deps.stateStore.tokens.api(shown.id);
     if (token?.sha256 === shown.sha256) return this.#principalOf(token);
     if (timingSafeEqual(Buffer.from(shown.sha256), Buffer.from(this.#options.apiToken))) {
       const own = this.nodePrincipal(null);
@@ -144,7 +144,7 @@ export class TokenAuthenticator {
   }
 
   #ownersOf(sha256: string): readonly Member[] {
-    this.#owners ??= Map.groupBy(this.#deps.tables.members(), ({ apiToken }) => apiToken ?? '');
+    this.#owners ??= Map.groupBy(this.#deps.stateStore.members(), ({ apiToken }) => apiToken ?? '');
     return this.#owners.get(sha256) ?? [];
   }
 

@@ -14,7 +14,7 @@ import { loadSegment } from '../history/segment-reader.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { runBlobs } from '../state/blobs.ts';
-import type { Tables } from '../state/tables.ts';
+import type { StateStore } from '../state/state-store.ts';
 import type { BlobStore } from './blob-store.ts';
 
 const PERIOD_MS = 10_000;
@@ -29,7 +29,7 @@ export interface BlobKeeperOptions {
 
 export interface BlobKeeperDependencies {
   readonly self: NodeId;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly shelf: Pick<BlobStore, 'has' | 'open' | 'looksWhole' | 'list' | 'remove'>;
   /** Whether this node has applied all committed entries. Stale state could make a blob appear unreferenced. */
   readonly caughtUp: () => boolean;
@@ -57,11 +57,11 @@ export class BlobKeeper {
     this.#stops = [
       this.#deps.clock.every(PERIOD_MS, () => this.#try(() => this.sweep())),
       this.#deps.clock.every(COLLECT_PERIOD_MS, () => this.#try(() => this.collect())),
-      this.#deps.tables.onApplied((command) => {
+      this.#deps.stateStore.onApplied((command) => {
         if (command.type === 'task-create' || command.type === 'project-put' || command.type === 'model-put')
           this.#deps.clock.after(0, () => this.#try(() => this.sweep()));
       }),
-      this.#deps.tables.onReplaced(() => this.#try(() => this.sweep())),
+      this.#deps.stateStore.onReplaced(() => this.#try(() => this.sweep())),
     ];
   }
 
@@ -82,7 +82,7 @@ export class BlobKeeper {
 
   /** The SHA-256 of every blob that the replicated state refers to. */
   named(): Set<string> {
-    return new Set([...this.#deps.tables.blobs()].map(({ sha256 }) => sha256));
+    return new Set([...this.#deps.stateStore.blobs()].map(({ sha256 }) => sha256));
   }
 
   /** The blobs of the runs in a segment. Null if no reachable node has the segment. */
@@ -96,8 +96,8 @@ export class BlobKeeper {
     if (this.#sweeping || !this.#deps.configuration().voters.includes(this.#deps.self)) return;
     this.#sweeping = true;
     try {
-      await this.#fetchMissing(this.#deps.tables.blobs());
-      for (const segment of this.#deps.tables.archive.segments) {
+      await this.#fetchMissing(this.#deps.stateStore.blobs());
+      for (const segment of this.#deps.stateStore.archive.segments) {
         if (this.#stops.length === 0) return;
         const blobs = this.#complete.has(segment) ? null : await this.blobsIn(segment);
         if (blobs !== null && (await this.#fetchMissing(blobs))) this.#complete.add(segment);
@@ -134,7 +134,7 @@ export class BlobKeeper {
     if (!this.#deps.caughtUp()) return;
     this.#complete = new WeakSet();
     const wanted = this.named();
-    const { segments } = this.#deps.tables.archive;
+    const { segments } = this.#deps.stateStore.archive;
     const before = this.#deps.clock.nowMs() - UNREFERENCED_MS;
     const unused = new Set<string>();
     for (const { sha256, usedAtMs } of await this.#deps.shelf.list())
@@ -156,7 +156,9 @@ export class BlobKeeper {
   async #fetch(sha256: string, size?: number): Promise<boolean> {
     if (await this.#deps.shelf.has(sha256)) return true;
     const maxBytes =
-      size ?? [...this.#deps.tables.blobs()].find((blob) => blob.sha256 === sha256)?.size ?? this.#maxBytes;
+      size ??
+      [...this.#deps.stateStore.blobs()].find((blob) => blob.sha256 === sha256)?.size ??
+      this.#maxBytes;
     const peers = this.#deps.mesh.peers().filter((peer) => peer.connected);
     const connected = new Set(peers.map(({ id }) => id));
     const { voters } = this.#deps.configuration();

@@ -68,7 +68,7 @@ class Cluster {
   });
   /** Of some functions only so many run at a time, and never come to that. */
   readonly #limits = new ConcurrencyLimits({
-    tables: {
+    stateStore: {
       task: (name) => TASKS.get(name),
       maxRunning: (key) => (nameOfFunction(key) === LIMITED ? DECISIONS : null),
     },

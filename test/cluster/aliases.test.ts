@@ -177,5 +177,5 @@ test('moving an alias, updating and rolling back under load fails no call', asyn
     await Promise.all(clients);
   }
   assert.deepEqual(failures, []);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

@@ -142,7 +142,7 @@ test('a token works everywhere as soon as it is told, as far as its scope goes, 
     ['POST /tokens', 'api read "dashboard"', ...by],
   ]);
 
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   for (const node of cluster.nodes) {
     await node.kill('SIGTERM');
     for (const token of [reader, next]) {

@@ -154,5 +154,5 @@ test('a new master finishes an array, and retries items with their parameters an
     values,
     [1n, 2n, 3n, 4n, 5n, 6n].map((index) => `["open",${2n ** 60n + index}]`),
   );
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

@@ -125,6 +125,6 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
     assert.match(await user.fails(1, 'deploy', 'matmul'), /\n {2}\| .*absent-package/);
     assert.equal((await user.json('task', 'show', 'matmul')).version, 2);
     assert.equal(await user.ok('invoke', 'matmul'), '10');
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
   });
 });

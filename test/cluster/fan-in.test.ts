@@ -41,5 +41,5 @@ test('an array is spread, and a run comes after all of it, though the master die
   const { state, assigned_at } = await wakeUntil(ended, parts);
   assert.equal(state, 'succeeded');
   for (const part of parts) assert.ok((await runOf(part)).finished_at <= assigned_at);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

@@ -91,7 +91,7 @@ test('a removed member comes back by no door', async () => {
   const { first } = cluster;
   const leaver = await joining('one');
   // A node learns of its removal from the log, so it must be receiving the log by then.
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   const removed = await first.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
   assert.equal(removed.status, 200, JSON.stringify(removed.json));
   await eventually('that it knows', async () => (await leaver.get('/healthz')).json.status === 'removed');
@@ -190,6 +190,6 @@ test('a cluster of a release whose log had no tokens: its members stay, and its 
   });
   await cluster.add(['--join', second.meshTarget, '--token-file', second.tokenFile]);
   await cluster.untilVoters(3);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   assert.equal(await readFile(first.tokenFile, 'utf8'), `${FOUNDING}\n`, 'it stays until it is revoked');
 });

@@ -301,7 +301,7 @@ testOnLoopback(
       assert.equal((await on('get_function')).Tags, undefined);
       assert.deepEqual(await on('list_aliases'), { Aliases: [] });
       assert.equal(await errorOf('get_function_url_config'), '404 ResourceNotFound');
-      await cluster.untilTablesAreEqual();
+      await cluster.untilStatesAreEqual();
     });
   },
 );

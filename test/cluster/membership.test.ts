@@ -15,7 +15,7 @@ test('members vote in odd numbers: 1, then 1 of 2, 3 of 3, 3 of 4, 5 of 5', asyn
   await cluster.untilVoters(3);
   await cluster.join();
   await cluster.untilVoters(5);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 
   const master = await cluster.master();
   const leaver = cluster.nodes.find((node) => node !== master);
@@ -66,7 +66,7 @@ test('a member that comes back at another address is found again by its peer id'
     const member = members.find((row: { id: string }) => row.id === follower.peer);
     return member.alive && member.addresses[0] === follower.mesh;
   });
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });
 
 test('worker/add invites a node that waits; 500 when nothing answers; 409 when the node has tasks', async () => {
@@ -82,7 +82,7 @@ test('worker/add invites a node that waits; 500 when nothing answers; 409 when t
       workers?.length === 2 && workers.every((row: object) => Object.keys(row).sort().join() === 'host,id')
     );
   });
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 
   const again = await first.post('/cluster/worker/add', host(waiting));
   assert.equal(again.status, 200, 'adding it again changes nothing');

@@ -106,7 +106,7 @@ describe('the predictor in a cluster', () => {
     const explained = (await master.get(`/predictor/explain?function=moody&input_size=5`)).json;
     assert.deepEqual(explained.drift, drift);
     await eventually('a line in the log', async () => /task drifted/.test(master.logs));
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
     const { versions } = (await cluster.first.inspect()).tables;
     assert.ok((versions.observations ?? 0) >= 20);
   });
@@ -171,6 +171,6 @@ describe('a model that learns in a cluster', { skip: missingTools() }, () => {
     await untilHeld(trained.current);
     assert.equal((await follower.post('/predictor/model/select', { version: 0 })).status, 200);
     await untilHeld(0);
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
   });
 });

@@ -136,7 +136,7 @@ test('a SAM project', async (t) => {
       for (const socket of loading) socket.end();
       assert.equal(await deployed, 'shop-first@2\nshop-second@3');
       assert.deepEqual(await state(), release(2, 3, 'c'));
-      await cluster.untilTablesAreEqual();
+      await cluster.untilStatesAreEqual();
     },
   );
 

@@ -40,5 +40,5 @@ test('a run that sleeps on where others of its kind woke up is carried out on an
 
   const { runs } = (await node.get('/runs')).json;
   assert.equal(runs.length, 4, 'the second attempt is none of its own');
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

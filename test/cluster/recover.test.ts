@@ -21,7 +21,7 @@ test('of three voters two are lost for ever: the last one goes on by itself, and
   await using cluster = await TestCluster.of(3);
   const [left, lost] = cluster.nodes as [DaemonProcess, DaemonProcess];
   const task = await left.upload('kept.sh', 'echo kept\n');
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   const inUse = await fsched('recover', '--data-dir', left.dataDir, '--yes');
   assert.equal(inUse.code, 11, inUse.stderr);
   for (const node of cluster.nodes.slice(1)) await node.kill('SIGKILL');
@@ -76,12 +76,12 @@ test('a voter whose log is damaged gets it from the others, and they lose nothin
   const damaged = await cluster.follower();
   for (let number = 0; number < 5; number += 1)
     await master.upload('f.sh', `echo ${number}\n`, { name: `f${number}` });
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   await damaged.kill('SIGKILL');
   await flipByte(damaged, 0.7);
   await damaged.start();
   assert.match(damaged.logs, /the log was damaged/);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   const isTrusted = async (): Promise<boolean> =>
     !JSON.stringify((await damaged.get('/healthz')).json).includes('its log was damaged');
   await eventually('its vote', isTrusted);

@@ -97,5 +97,5 @@ test('files belong to one tenant and count against its quota', async () => {
   assert.match(await user.fails(5, 'files', 'upload', 'z', ...red), /red may store 5120/);
   await user.ok('files', 'delete', id, ...red);
   await user.ok('invoke', 'twice', '--input', 'data=y', ...red);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

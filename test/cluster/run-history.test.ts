@@ -43,8 +43,8 @@ test('archived runs', async (t) => {
   await fillLog();
   await eventually('the runs to leave memory', async () => {
     const { body } = await first.fetch('/cluster/backup', { method: 'POST' });
-    const { tables } = await readBackup(body ?? assert.fail());
-    return tables.run(id) === undefined && tables.run(failed) === undefined;
+    const { tables: stateStore } = await readBackup(body ?? assert.fail());
+    return stateStore.run(id) === undefined && stateStore.run(failed) === undefined;
   });
   await fillLog();
 

@@ -22,10 +22,10 @@ test('members that the log no longer reaches get on by the state of the master',
   const command = { command: 'sh', task_id: await master.upload('g.sh', 'echo $2\n'), input_size: 1 };
   assert.equal((await master.post('/controller/task/run', command)).status, 200);
   await away.start();
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   assert.match(away.logs, /snapshot installed/);
   const joined = await cluster.join();
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   // The others forget, too: nobody has the beginning any more.
   for (const node of cluster.nodes) {
     await eventually(`a short log of ${node.name}`, () => /log compacted|snapshot installed/.test(node.logs));
@@ -33,7 +33,7 @@ test('members that the log no longer reaches get on by the state of the master',
   }
   await Promise.all(cluster.nodes.map((node) => node.start()));
   await cluster.master();
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   const [missed] = await follow(joined, 1, () => true);
   assert.ok(missed?.type === 'events-missed' && missed.id >= TASKS, JSON.stringify(missed));
   const { tasks } = (await joined.get('/tasks')).json;

@@ -99,5 +99,5 @@ test('a task is deleted by any node, with its runs by force, and can be uploaded
   assert.equal((await submit(1)).code, 'NOT_FOUND');
   const again = await follower.upload('sleeper.mjs', SLEEPER, { command: NODE });
   assert.equal((await submit(1, '?wait=300')).task_id, again);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

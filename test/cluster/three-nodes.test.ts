@@ -51,7 +51,7 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
   });
 
   await t.test('the tables are equal on all three', async () => {
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
   });
 
   await t.test('after kill -9 of the master another one is elected and runs the same task', async () => {
@@ -68,7 +68,7 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
     await master.start();
     const now = await cluster.master();
     assert.notEqual(now, master);
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
     const runs = await master.get('/runs?limit=1000');
     assert.ok(runs.json.runs.length >= 3);
   });
@@ -88,7 +88,7 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
       assert.equal((await last.get('/healthz')).json.master, null);
       await Promise.all(others.map((node) => node.start()));
       await cluster.master();
-      await cluster.untilTablesAreEqual();
+      await cluster.untilStatesAreEqual();
     },
   );
 });

@@ -270,7 +270,7 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     assert.equal((await runCount()) - before, MESSAGES);
     assert.equal(await depth('bulk.dead-letter'), 0);
     await eventually('no health warning', async () => !(await warns()));
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
     t.diagnostic(`${replies.length - MESSAGES} duplicate replies`);
   });
 

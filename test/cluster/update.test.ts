@@ -62,13 +62,13 @@ test('nodes are updated one after the other, the master last, and the cluster go
     for (const each of cluster.nodes) await run(each);
     await runAsTenant(node);
     runs += 1;
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
   }
   const { json } = await cluster.first.get('/runs');
   assert.equal(json.runs.length, runs);
 
   await untilNewestLevel(master);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   const outdated = await cluster.join();
   await eventually('the old build to be refused', async () =>
     outdated.logs.includes(`the cluster is at level ${SUPPORTED_LEVEL}`),
@@ -82,7 +82,7 @@ test('nodes are updated one after the other, the master last, and the cluster go
     new RegExp(`not a log of this version of fsched.*feature level ${SUPPORTED_LEVEL}`),
   );
   await startWith(master, BUNDLE);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });
 
 test('new nodes join an old cluster, which stays at level 1 while an old member is down', {
@@ -107,10 +107,10 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
 
   // The old build reads the snapshots of the new one, both from a peer and after a rollback.
   await first.start();
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
   await invited.kill('SIGTERM');
   await startWith(invited, older);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });
 
 test('a member that is rolled back with its old data directory is isolated', { skip }, async () => {

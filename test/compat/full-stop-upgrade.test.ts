@@ -42,5 +42,5 @@ test('three nodes of 83533c5 keep their state, with a lagging member and an unfi
   const added = await cluster.join();
   await cluster.untilVoters(3);
   assert.equal((await added.post('/submit?wait=120', nap(0))).json.result.stdout, 'slept 0\n');
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

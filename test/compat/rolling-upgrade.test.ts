@@ -150,5 +150,5 @@ test('three nodes of b2ef38a6 are upgraded under direct calls, and no call fails
   const { spans } = traffic;
   const runningAt = (time: number) => spans.filter(({ start, end }) => start <= time && time < end).length;
   assert.equal(Math.max(...spans.map(({ start }) => runningAt(start))), MAX_RUNNING);
-  await cluster.untilTablesAreEqual();
+  await cluster.untilStatesAreEqual();
 });

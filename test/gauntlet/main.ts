@@ -90,7 +90,7 @@ async function playRound(
     }
     await untilHealthy(cluster);
     found.push(...(await clients.verdict()));
-    await cluster.untilTablesAreEqual();
+    await cluster.untilStatesAreEqual();
   } catch (error) {
     found.push(
       new Violation('a cluster mends itself', error instanceof Error ? error.message : String(error)),

@@ -12,7 +12,7 @@ import type { Step } from '../../node/scheduler/plan.ts';
 import { Scheduler } from '../../node/scheduler/scheduler.ts';
 import { decodeCommand, encodeCommand } from '../../node/state/commands.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
-import { Tables } from '../../node/state/tables.ts';
+import { StateStore } from '../../node/state/state-store.ts';
 import type { ApplyResult } from '../../node/state/types.ts';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
@@ -52,7 +52,7 @@ const MOST_ACTIVE = 40;
 const STARVATION = 60;
 
 export class LendingMachine implements SimMachine {
-  readonly tables = new Tables({ keptFinishedRuns: 20 });
+  readonly stateStore = new StateStore({ keptFinishedRuns: 20 });
   readonly #random: Prng;
   /** Of this node as master of `#term`. */
   readonly #pending = new PendingPlacements();
@@ -64,29 +64,29 @@ export class LendingMachine implements SimMachine {
   }
 
   apply(data: Uint8Array, index: number): ApplyResult {
-    const result = this.tables.apply(data, index);
+    const result = this.stateStore.apply(data, index);
     const command = decodeCommand(data);
     if (command?.type === 'run-create') this.#pending.delete(command.spec.id);
     if (command?.type === 'run-assign') this.#pending.delete(command.runId);
-    checkLending(this.tables.activeRuns());
+    checkLending(this.stateStore.activeRuns());
     return result;
   }
 
   reset(): void {
-    this.tables.reset();
+    this.stateStore.reset();
     this.#forget();
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return this.tables.snapshot();
+    return this.stateStore.snapshot();
   }
 
   restore(): Restoration {
-    return this.tables.restore();
+    return this.stateStore.restore();
   }
 
   digest(): string {
-    return this.tables.fingerprint();
+    return this.stateStore.fingerprint();
   }
 
   /** What this node proposes as master of `term`; a node that isn't `ready` to be one only repeats what is stale. */
@@ -106,13 +106,13 @@ export class LendingMachine implements SimMachine {
   /** Commands that end every run. */
   drain(atMs: number): Uint8Array[] {
     const outgoing = this.#outgoing.splice(0);
-    const ends = this.tables.activeRuns().map((run) => endOf(run, atMs));
+    const ends = this.stateStore.activeRuns().map((run) => endOf(run, atMs));
     return [...outgoing, ...ends].map(encodeCommand);
   }
 
   /** Once all runs are over every way can be lent again. */
   checkDrained(atMs: number): void {
-    const active = this.tables.activeRuns();
+    const active = this.stateStore.activeRuns();
     if (active.length > 0) throw new Violation('ways are free again', `${active.length} runs never ended`);
     const whole = this.#domains().map((domain) =>
       createRun(
@@ -139,9 +139,9 @@ export class LendingMachine implements SimMachine {
   }
 
   #lead(atMs: number): Command {
-    const { tables } = this;
-    if (tables.task(TASK) === undefined) return { type: 'task-create', task: TASK_ROW };
-    const active = tables.activeRuns();
+    const { stateStore } = this;
+    if (stateStore.task(TASK) === undefined) return { type: 'task-create', task: TASK_ROW };
+    const active = stateStore.activeRuns();
     const waiting = active.filter((run) => !isPlaced(run) && !this.#pending.has(run.spec.id));
     if (active.length + this.#pending.size < MOST_ACTIVE && this.#random.chance(0.4)) {
       const spec = this.#drawSpec(atMs);
@@ -170,7 +170,7 @@ export class LendingMachine implements SimMachine {
   /** The life of a run goes on, by its own fence or by one that is stale. */
   #step(atMs: number): Command {
     const random = this.#random;
-    const active = this.tables.activeRuns();
+    const active = this.stateStore.activeRuns();
     if (active.length === 0) return { type: 'run-cancel', runId: 'nobody', atMs };
     const run = random.pick(active);
     const runId = run.spec.id;
@@ -219,7 +219,7 @@ export class LendingMachine implements SimMachine {
   }
 
   #domains(): DomainOffer[] {
-    return offersOf(WORKERS, [this.tables.lent, this.#pending.lent]);
+    return offersOf(WORKERS, [this.stateStore.lent, this.#pending.lent]);
   }
 }
 

@@ -32,7 +32,7 @@ import {
 } from './scenario.ts';
 import { Scheduler } from './scheduler.ts';
 import { type Dishonesty, type ImageHabit, type NewCore, SimNode } from './sim-node.ts';
-import { chainWorkload, lendingWorkload, tablesWorkload, type Workload } from './workload.ts';
+import { chainWorkload, lendingWorkload, stateWorkload, type Workload } from './workload.ts';
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -480,7 +480,7 @@ function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
  * ways.
  */
 function drawWorkload(seed: number, scenario: Scenario, random: Prng): Workload {
-  if (seed % 4 === 1) return tablesWorkload(random.fork());
+  if (seed % 4 === 1) return stateWorkload(random.fork());
   return seed % 4 === 3 ? lendingWorkload(random.fork()) : chainWorkload(scenario.commandBytes);
 }
 

@@ -2,7 +2,7 @@
 
 import type { Restoration } from '../../node/consensus/types.ts';
 import { encodeCommand } from '../../node/state/commands.ts';
-import { Tables } from '../../node/state/tables.ts';
+import { StateStore } from '../../node/state/state-store.ts';
 import type { ApplyResult } from '../../node/state/types.ts';
 import { tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Command } from '../../protocols/schema/command.ts';
@@ -55,10 +55,10 @@ export function chainWorkload(bytes: number): Workload {
 }
 
 /** Commands of every kind, sensible and stale, into the tables that the daemon replicates. */
-export function tablesWorkload(random: Prng): Workload {
+export function stateWorkload(random: Prng): Workload {
   let made = 0;
   return {
-    newMachine: () => new TablesMachine(),
+    newMachine: () => new StateStoreMachine(),
     ...NOTHING_TO_DRAIN,
     nextCommand: () => encodeCommand(drawCommand(random, ++made)),
   };
@@ -84,27 +84,27 @@ export function lendingWorkload(random: Prng): Workload {
   };
 }
 
-class TablesMachine implements SimMachine {
-  readonly #tables = new Tables({ keptFinishedRuns: 20 });
+class StateStoreMachine implements SimMachine {
+  readonly #stateStore = new StateStore({ keptFinishedRuns: 20 });
 
   apply(data: Uint8Array, index: number): ApplyResult {
-    return this.#tables.apply(data, index);
+    return this.#stateStore.apply(data, index);
   }
 
   reset(): void {
-    this.#tables.reset();
+    this.#stateStore.reset();
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return this.#tables.snapshot();
+    return this.#stateStore.snapshot();
   }
 
   restore(): Restoration {
-    return this.#tables.restore();
+    return this.#stateStore.restore();
   }
 
   digest(): string {
-    return this.#tables.fingerprint();
+    return this.#stateStore.fingerprint();
   }
 }
 

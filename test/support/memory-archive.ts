@@ -6,11 +6,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RunHistory } from '../../node/history/run-history.ts';
 import { ArchiveWriter } from '../../node/master/archive/writer.ts';
 import { encodeCommand } from '../../node/state/commands.ts';
-import type { Tables } from '../../node/state/tables.ts';
+import type { StateStore } from '../../node/state/state-store.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 
-export function memoryArchive(tables: Tables, blobs = new Map<string, Uint8Array>()) {
+export function memoryArchive(stateStore: StateStore, blobs = new Map<string, Uint8Array>()) {
   const hooks = {
     replicate: async (): Promise<Answer<void>> => succeed(undefined),
     beforeApply: (_command: Command): void => {},
@@ -27,13 +27,19 @@ export function memoryArchive(tables: Tables, blobs = new Map<string, Uint8Array
       return succeed({ sha256, size: bytes.length });
     },
   };
-  const history = new RunHistory({ tables, shelf, ensureBlob: async (sha256) => blobs.has(sha256) });
+  const history = new RunHistory({ stateStore, shelf, ensureBlob: async (sha256) => blobs.has(sha256) });
   const propose = async (command: Command) => {
     await nextTurn();
     hooks.beforeApply(command);
     await nextTurn();
-    return succeed(tables.apply(encodeCommand(command), 0));
+    return succeed(stateStore.apply(encodeCommand(command), 0));
   };
-  const writer = new ArchiveWriter({ tables, history, shelf, propose, replicate: () => hooks.replicate() });
+  const writer = new ArchiveWriter({
+    stateStore,
+    history,
+    shelf,
+    propose,
+    replicate: () => hooks.replicate(),
+  });
   return { history, writer, shelf, blobs, hooks };
 }

@@ -2,7 +2,7 @@
 import type { JoinToken } from '../../../protocols/schema/token.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface FoundingTokenOptions {
@@ -12,7 +12,7 @@ export interface FoundingTokenOptions {
 
 export interface FoundingTokenDependencies {
   readonly self: NodeId;
-  readonly tables: Pick<Tables, 'tokens'>;
+  readonly stateStore: Pick<StateStore, 'tokens'>;
   /** The join token that this node was given or has made, by its keys; null: none. */
   readonly ownToken: Pick<JoinToken, 'id' | 'key'> | null;
   readonly propose: Propose;
@@ -26,9 +26,9 @@ export interface FoundingTokenDependencies {
  */
 export async function putFoundingToken(
   { foundingTokenTtl: ttlMs }: FoundingTokenOptions,
-  { self, tables, ownToken, propose, clock, logger }: FoundingTokenDependencies,
+  { self, stateStore, ownToken, propose, clock, logger }: FoundingTokenDependencies,
 ): Promise<void> {
-  if (ownToken === null || tables.tokens.joinTokens().length > 0) return;
+  if (ownToken === null || stateStore.tokens.joinTokens().length > 0) return;
   const createdAtMs = clock.nowMs();
   const token: JoinToken = {
     ...ownToken,

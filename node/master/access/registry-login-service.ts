@@ -8,19 +8,19 @@ import {
 } from '../../../protocols/schema/registry-login.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { ownerOfLogin } from '../../secrets/sealing.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
 
 export interface LoginReader {
-  readonly tables: Pick<Tables, 'registryLogins'>;
+  readonly stateStore: Pick<StateStore, 'registryLogins'>;
   readonly vault: Pick<SecretService, 'open'>;
 }
 
 export interface RegistryLoginServiceDependencies extends ClusterState {
-  readonly tables: ClusterState['tables'] & Pick<Tables, 'registryLogins' | 'tenants'>;
+  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'registryLogins' | 'tenants'>;
   readonly vault: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -30,9 +30,9 @@ export interface RegistryLoginServiceDependencies extends ClusterState {
 /** Null if the tenant has no credentials for the registry. */
 export function openLogin(
   key: LoginKey,
-  { tables, vault }: LoginReader,
+  { stateStore, vault }: LoginReader,
 ): Outcome<RegistryCredentials | null, { readonly code: string; readonly message: string }> {
-  const login = tables.registryLogins.get(key);
+  const login = stateStore.registryLogins.get(key);
   if (login === undefined) return succeed(null);
   const opened = vault.open(ownerOfLogin(key), login.secrets);
   if (!opened.ok) return opened;
@@ -50,11 +50,11 @@ export class RegistryLoginService {
   }
 
   async put(key: LoginKey, { username, password }: RegistryCredentials): Promise<Answer<RegistryLogin>> {
-    const { tables, vault, propose, clock, random } = this.#deps;
+    const { stateStore, vault, propose, clock, random } = this.#deps;
     const supported = requireFeature('images', this.#deps);
     if (!supported.ok) return supported;
-    if (!isTenant(tables, key.tenant)) return unknownTenant(key.tenant);
-    const others = tables.registryLogins
+    if (!isTenant(stateStore, key.tenant)) return unknownTenant(key.tenant);
+    const others = stateStore.registryLogins
       .all()
       .filter(({ tenant, registry }) => tenant === key.tenant && registry !== key.registry);
     if (others.length >= MAX_LOGINS_PER_TENANT) {
@@ -76,7 +76,7 @@ export class RegistryLoginService {
   }
 
   async delete(key: LoginKey): Promise<Answer<RegistryLogin>> {
-    const login = this.#deps.tables.registryLogins.get(key);
+    const login = this.#deps.stateStore.registryLogins.get(key);
     if (login === undefined)
       return fail({ code: 'NOT_FOUND', message: `${key.tenant} has no credentials for ${key.registry}` });
     const outcome = await this.#deps.propose({ type: 'registry-login-delete', ...key });

@@ -12,7 +12,7 @@ import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { KeyRing } from '../../secrets/key-ring.ts';
 import { keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../secrets/sealing.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import { storeOnMajority } from '../quorum.ts';
 
@@ -28,7 +28,7 @@ export const STALE_KEY = {
 export interface SecretServiceDependencies {
   readonly self: NodeId;
   readonly keys: KeyRing;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly configuration: () => Configuration;
   readonly term: () => number;
   readonly call: Mesh['call'];
@@ -50,11 +50,11 @@ export class SecretService {
   }
 
   start(): void {
-    const { clock, tables } = this.#deps;
+    const { clock, stateStore } = this.#deps;
     const soon = (): void => void clock.after(0, () => void this.#step());
     this.#stops = [
       clock.every(PERIOD_MS, () => void this.#step()),
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (type === 'member-remove' || type === 'cluster-key-put') soon();
       }),
     ];
@@ -100,44 +100,44 @@ export class SecretService {
 
   /** What secrets may be sealed under now; null: a new key is due, or this node lacks the one that there is. */
   #current(): Uint8Array | null {
-    const { tables, keys } = this.#deps;
-    const { current, isFresh } = tables.clusterKey;
+    const { stateStore, keys } = this.#deps;
+    const { current, isFresh } = stateStore.clusterKey;
     return current !== null && isFresh ? keys.key(current) : null;
   }
 
   async #step(): Promise<void> {
-    const { tables } = this.#deps;
-    const { clusterKey } = tables;
+    const { stateStore } = this.#deps;
+    const { clusterKey } = stateStore;
     if (this.#isBusy || this.#stops.length === 0 || clusterKey.current === null) return;
     this.#isBusy = true;
     try {
       if (!clusterKey.isFresh) await this.#renew();
-      for (const { id, secrets } of tables.tasks())
+      for (const { id, secrets } of stateStore.tasks())
         await this.#sealAnew(`task ${id}`, secrets, (anew) => ({
           type: 'task-secrets',
           taskId: id,
           secrets: anew,
         }));
-      for (const { id, secrets, revision } of tables.triggers.all())
+      for (const { id, secrets, revision } of stateStore.triggers.all())
         await this.#sealAnew(`trigger ${id}`, secrets, (anew) => ({
           type: 'trigger-secrets',
           id,
           secrets: anew,
           revision,
         }));
-      for (const { tenant, registry, secrets, revision } of tables.registryLogins.all())
+      for (const { tenant, registry, secrets, revision } of stateStore.registryLogins.all())
         await this.#sealAnew(ownerOfLogin({ tenant, registry }), secrets, (anew) => ({
           type: 'registry-login-secrets',
           ...{ tenant, registry, revision },
           secrets: anew,
         }));
-      for (const { webhook } of tables.webhooks.all())
+      for (const { webhook } of stateStore.webhooks.all())
         await this.#sealAnew(`webhook ${webhook.id}`, webhook.secrets, (anew) => ({
           type: 'webhook-secrets',
           id: webhook.id,
           secrets: anew,
         }));
-      for (const { id, secrets } of tables.arrays.all().map(({ header }) => header.spec))
+      for (const { id, secrets } of stateStore.arrays.all().map(({ header }) => header.spec))
         await this.#sealAnew(`array ${id}`, secrets, (anew) => ({
           type: 'array-secrets',
           arrayId: id,
@@ -158,8 +158,8 @@ export class SecretService {
 
   /** Never rejects. Failure: a clause that says why the key is not in use. */
   async #makeKey(): Promise<Outcome<void, string>> {
-    const { tables, keys, self, configuration, propose, logger } = this.#deps;
-    const { removals } = tables.clusterKey;
+    const { stateStore, keys, self, configuration, propose, logger } = this.#deps;
+    const { removals } = stateStore.clusterKey;
     if (this.#next?.removals !== removals)
       this.#next = { key: Uint8Array.from(randomBytes(KEY_BYTES)), removals };
     const { key } = this.#next;
@@ -182,8 +182,8 @@ export class SecretService {
 
   /** Null once it is on the voter's disk, or why not. */
   async #push(voter: NodeId, key: Uint8Array): Promise<string | null> {
-    const { tables, call, term } = this.#deps;
-    if (tables.member(voter)?.mayVote !== true) return `${voter} is not allowed to hold the key`;
+    const { stateStore, call, term } = this.#deps;
+    if (stateStore.member(voter)?.mayVote !== true) return `${voter} is not allowed to hold the key`;
     const answer = await call(voter, { type: 'cluster-key-keep', term: term(), key });
     if (!answer.ok) return answer.error.message;
     if (answer.value.type === 'ok') return null;
@@ -195,9 +195,9 @@ export class SecretService {
     sealed: readonly SealedSecret[],
     toCommand: (anew: readonly SealedSecret[]) => Command,
   ): Promise<void> {
-    const { tables, propose, logger } = this.#deps;
+    const { stateStore, propose, logger } = this.#deps;
     const key = this.#current();
-    const { current } = tables.clusterKey;
+    const { current } = stateStore.clusterKey;
     if (key === null || sealed.every((secret) => secret.sealed?.keyId === current)) return;
     const opened = this.open(owner, sealed);
     if (!opened.ok) {

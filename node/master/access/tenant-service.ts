@@ -3,8 +3,8 @@
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, lineageOf, NO_LIMITS, type Tenant } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { dayOf } from '../../state/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { storedBytes } from '../files/storage-quota.ts';
@@ -29,8 +29,8 @@ export interface TenantView {
 const MOST_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly scheduler: Pick<SchedulingLoop, 'has'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -45,7 +45,7 @@ export class TenantService {
 
   /** By name, with the default one. */
   list(): readonly TenantView[] {
-    const { tenants } = this.#deps.tables;
+    const { tenants } = this.#deps.stateStore;
     const known = tenants.all();
     const first = tenants.get(DEFAULT_TENANT) === undefined ? [UNCHANGED] : [];
     return [...first, ...known].map((tenant) => this.#view(tenant));
@@ -55,8 +55,8 @@ export class TenantService {
     name: string,
     wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
   ): Promise<Answer<TenantView>> {
-    const { tables, propose, clock } = this.#deps;
-    const { tenants } = tables;
+    const { stateStore, propose, clock } = this.#deps;
+    const { tenants } = stateStore;
     const [whole] = lineageOf(name).filter((part) => part !== name && tenants.get(part) === undefined);
     if (whole !== undefined)
       return fail({
@@ -88,17 +88,17 @@ export class TenantService {
 
   /** A later tenant with the same name would otherwise inherit its tokens, webhooks and schedules. */
   async #removeRemains(name: string): Promise<Answer<void>> {
-    const { tables, propose, clock } = this.#deps;
+    const { stateStore, propose, clock } = this.#deps;
     const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
       all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
     const outcomes = await Promise.all([
-      ...idsOf(tables.tokens.apiTokens()).map((id) =>
+      ...idsOf(stateStore.tokens.apiTokens()).map((id) =>
         propose({ type: 'token-revoke', id, atMs: clock.nowMs() }),
       ),
-      ...idsOf(tables.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
+      ...idsOf(stateStore.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
         propose({ type: 'webhook-delete', id }),
       ),
-      ...idsOf(tables.schedules.all().map(({ schedule }) => schedule)).map((id) =>
+      ...idsOf(stateStore.schedules.all().map(({ schedule }) => schedule)).map((id) =>
         propose({ type: 'schedule-delete', id }),
       ),
     ]);
@@ -107,16 +107,19 @@ export class TenantService {
   }
 
   #view(tenant: Tenant): TenantView {
-    const { tables, scheduler, clock } = this.#deps;
+    const { stateStore, scheduler, clock } = this.#deps;
     const { name } = tenant;
-    const account = tables.tenants.account(name);
+    const account = stateStore.tenants.account(name);
     const current = scheduler.has(name);
     // Today's figure includes allocations that are not charged yet, and the total must not be the smaller one.
-    const unchargedMs = Math.max(0, current.wayMsToday - tables.tenants.wayMsOn(name, dayOf(clock.nowMs())));
+    const unchargedMs = Math.max(
+      0,
+      current.wayMsToday - stateStore.tenants.wayMsOn(name, dayOf(clock.nowMs())),
+    );
     return {
       tenant,
       ...current,
-      storedBytes: storedBytes(tables, name),
+      storedBytes: storedBytes(stateStore, name),
       endedRuns: account?.runs ?? 0,
       calls: account?.calls ?? 0,
       callMs: account?.callMs ?? 0,
@@ -128,7 +131,7 @@ export class TenantService {
 const UNCHANGED: Tenant = { name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs: 0 };
 
 /** Whether there is such a tenant: the default one always is. */
-export const isTenant = ({ tenants }: Pick<Tables, 'tenants'>, name: string): boolean =>
+export const isTenant = ({ tenants }: Pick<StateStore, 'tenants'>, name: string): boolean =>
   name === DEFAULT_TENANT || tenants.get(name) !== undefined;
 
 export const unknownTenant = (name: string): Answer<never> =>

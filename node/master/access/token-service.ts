@@ -6,9 +6,9 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { newToken } from '../../os/new-token.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { faultOf } from '../../state/tokens.ts';
 import type { TokenFault } from '../../state/types.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -40,8 +40,8 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
 };
 
 export interface TokenServiceDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;
@@ -56,7 +56,7 @@ export class TokenService {
 
   /** Newest first. */
   list(): readonly KnownToken[] {
-    const { tokens } = this.#deps.tables;
+    const { tokens } = this.#deps.stateStore;
     const api = tokens.apiTokens().map((token) => this.#know({ kind: 'api', token }));
     const join = tokens.joinTokens().map((token) => this.#know({ kind: 'join', token }));
     return [...api, ...join].sort((a, b) => b.token.createdAtMs - a.token.createdAtMs);
@@ -72,7 +72,7 @@ export class TokenService {
     if (
       request.kind === 'api' &&
       request.tenant !== undefined &&
-      !isTenant(this.#deps.tables, request.tenant)
+      !isTenant(this.#deps.stateStore, request.tenant)
     )
       return unknownTenant(request.tenant);
     if (request.kind === 'api' && request.aws) {
@@ -82,7 +82,7 @@ export class TokenService {
     const manages =
       request.kind === 'api' &&
       (request.scope === 'operate' || request.scope === 'admin') &&
-      supports(this.#deps.tables.featureLevel, 'lambdaManagement');
+      supports(this.#deps.stateStore.featureLevel, 'lambdaManagement');
     return this.#put(request, by, { replaces: null, manages });
   }
 
@@ -155,7 +155,7 @@ export class TokenService {
   }
 
   #find(id: TokenId): KnownToken | null {
-    const { tokens } = this.#deps.tables;
+    const { tokens } = this.#deps.stateStore;
     const [api, join] = [tokens.api(id), tokens.join(id)];
     if (api) return this.#know({ kind: 'api', token: api });
     return join ? this.#know({ kind: 'join', token: join }) : null;

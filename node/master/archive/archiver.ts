@@ -7,7 +7,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { hashOf } from '../../state/hash-list.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { hasRoomFor, nextBatch } from './batch.ts';
 import { type ExpiryOptions, planExpiry, retentionOf } from './expiry.ts';
 import type { ArchiveWriter, Edit } from './writer.ts';
@@ -24,7 +24,7 @@ export interface ArchiverOptions extends ExpiryOptions {
 }
 
 export interface ArchiverDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: RunHistory;
   readonly writer: ArchiveWriter;
   readonly clock: Clock;
@@ -78,8 +78,8 @@ export class Archiver {
   }
 
   async #runRound(): Promise<void> {
-    const { tables, writer, clock, logger } = this.#deps;
-    if (!supports(tables.featureLevel, 'runHistory')) return;
+    const { stateStore, writer, clock, logger } = this.#deps;
+    if (!supports(stateStore.featureLevel, 'runHistory')) return;
     let outcome: Answer<boolean>;
     do {
       if (clock.monotonicMs() >= this.#expireAtMs) await this.#expire();
@@ -92,17 +92,17 @@ export class Archiver {
   }
 
   #exceedsMemory(factor: number): boolean {
-    const { count, bytes } = this.#deps.tables.finishedSize;
+    const { count, bytes } = this.#deps.stateStore.finishedSize;
     return count > factor * this.#options.runsInMemory || bytes > factor * MEMORY_BYTES;
   }
 
   async #planSegment(): Promise<Edit | null> {
-    const { tables, clock } = this.#deps;
-    const evict = this.#exceedsMemory(1) ? nextBatch(tables, clock.nowMs()) : [];
+    const { stateStore, clock } = this.#deps;
+    const evict = this.#exceedsMemory(1) ? nextBatch(stateStore, clock.nowMs()) : [];
     if (evict[0] === undefined) return null;
     const tenant = tenantOf(evict[0].spec);
     // Extending the last segment keeps the number of rows low when many tenants finish a few runs each.
-    const last = tables.archive.segments.findLast((segment) => segment.tenant === tenant);
+    const last = stateStore.archive.segments.findLast((segment) => segment.tenant === tenant);
     const older = last && hasRoomFor(last, evict) ? await this.#read(last) : null;
     return last && older
       ? { tenant, evict, replace: last, store: [...older, ...evict] }
@@ -111,13 +111,13 @@ export class Archiver {
 
   /** Plans from one view of the state. The state machine rejects a stale edit, and the next period plans it again. */
   async #expire(): Promise<void> {
-    const { tables, writer, clock, logger } = this.#deps;
-    const segments = Map.groupBy(tables.archive.segments, ({ tenant }) => tenant);
-    const recent = Map.groupBy(tables.finishedRuns(), ({ spec }) => tenantOf(spec));
+    const { stateStore, writer, clock, logger } = this.#deps;
+    const segments = Map.groupBy(stateStore.archive.segments, ({ tenant }) => tenant);
+    const recent = Map.groupBy(stateStore.finishedRuns(), ({ spec }) => tenantOf(spec));
     let pending: ReadonlySet<number> | undefined;
     const isPending = (hash: number): boolean => {
       pending ??= new Set(
-        tables.webhooks.all().flatMap((hook) => hook.pending.map(({ runId }) => hashOf(runId))),
+        stateStore.webhooks.all().flatMap((hook) => hook.pending.map(({ runId }) => hashOf(runId))),
       );
       return pending.has(hash);
     };
@@ -126,7 +126,7 @@ export class Archiver {
         tenant,
         segments: segments.get(tenant) ?? [],
         recent: recent.get(tenant) ?? [],
-        retention: retentionOf(tables.tenants, tenant, this.#options),
+        retention: retentionOf(stateStore.tenants, tenant, this.#options),
         nowMs: clock.nowMs(),
         isPending,
         read: (segment) => this.#read(segment),

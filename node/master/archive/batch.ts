@@ -3,7 +3,7 @@ import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/sch
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { memoryBytes, sumOf } from '../../history/segment.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
 /** Bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;
@@ -14,10 +14,10 @@ const SETTLE_MS = 2_000;
 const LATE_RESULT_MS = 60_000;
 
 /** The oldest runs of the tenant that occupies the most memory. */
-export function nextBatch(tables: Tables, nowMs: number): readonly Run[] {
-  const shownBySchedules = new Set(tables.schedules.all().map(({ lastRun }) => lastRun?.runId));
+export function nextBatch(stateStore: StateStore, nowMs: number): readonly Run[] {
+  const shownBySchedules = new Set(stateStore.schedules.all().map(({ lastRun }) => lastRun?.runId));
   const candidates: Run[] = [];
-  for (const run of tables.finishedRuns()) {
+  for (const run of stateStore.finishedRuns()) {
     if (isSettled(run, nowMs) && !shownBySchedules.has(run.spec.id)) candidates.push(run);
     if (candidates.length === MAX_CANDIDATES) break;
   }

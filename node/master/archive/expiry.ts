@@ -9,7 +9,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenant.ts';
 import { hashIds, retainedBytes, sumOf } from '../../history/segment.ts';
 import { hashOf, unpackHashes } from '../../state/hash-list.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { RetentionOptions } from '../runs/retention.ts';
 import type { Edit } from './writer.ts';
 
@@ -20,7 +20,7 @@ export interface ExpiryOptions extends RetentionOptions {
 
 /** Each setting comes from the tenant, or else from its nearest parent, or else from the options of the master. */
 export function retentionOf(
-  tenants: Tables['tenants'],
+  tenants: StateStore['tenants'],
   tenant: string,
   options: ExpiryOptions,
 ): Required<TenantRetention> {

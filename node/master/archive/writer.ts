@@ -14,7 +14,7 @@ import type { RunHistory } from '../../history/run-history.ts';
 import { describeSegment, encodeSegment } from '../../history/segment.ts';
 import { revisionsOf, withoutFiles } from '../../state/archive.ts';
 import { hasHash, hashOf } from '../../state/hash-list.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { InputRequest } from '../files/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
@@ -22,7 +22,7 @@ const PINS_AT_ONCE = 50;
 const DONE = succeed(undefined);
 
 export interface ArchiveWriterDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: RunHistory;
   readonly shelf: Pick<WritableShelf, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
@@ -82,7 +82,7 @@ export class ArchiveWriter {
     hold.defer(() => this.#held.delete(ids));
     // A command that was proposed before the hold may still evict them.
     await this.#lastProposal;
-    const isMissing = (id: string): boolean => this.#deps.tables.run(id) === undefined;
+    const isMissing = (id: string): boolean => this.#deps.stateStore.run(id) === undefined;
     const pinned = ids.some(isMissing)
       ? await this.#enqueue(() => this.#pin(ids.filter(isMissing), request.within ?? null))
       : DONE;
@@ -92,7 +92,7 @@ export class ArchiveWriter {
   unpinUnused(): Promise<Answer<void>> {
     return this.#enqueue(async () => {
       for (;;) {
-        const pinned = Array.from(this.#deps.tables.pinnedRuns(), ({ spec }) => spec.id);
+        const pinned = Array.from(this.#deps.stateStore.pinnedRuns(), ({ spec }) => spec.id);
         const needed = this.#neededOf(pinned);
         const runIds = pinned.filter((id) => !needed.has(id)).slice(0, MAX_SEGMENT_RUNS);
         const outcome = runIds.length === 0 ? null : await this.#propose({ type: 'runs-unpin', runIds });
@@ -103,16 +103,16 @@ export class ArchiveWriter {
 
   /** Deletes the output files of a run, in memory and in the archive. */
   deleteOutputs(runId: string): Promise<Answer<void>> {
-    const { tables, history } = this.#deps;
+    const { stateStore, history } = this.#deps;
     return this.#enqueue(async () => {
       const hash = hashOf(runId);
-      for (const replace of tables.archive.segments.filter(({ ids }) => hasHash(ids, hash))) {
+      for (const replace of stateStore.archive.segments.filter(({ ids }) => hasHash(ids, hash))) {
         const runs = await history.segments.read(replace);
         const store = runs.map((run) => (run.spec.id === runId ? withoutFiles(run) : run));
         const committed = await this.#commit({ tenant: replace.tenant, replace, store });
         if (!committed.ok) return committed;
       }
-      return tables.run(runId)?.result?.files ? this.#propose({ type: 'run-files-delete', runId }) : DONE;
+      return stateStore.run(runId)?.result?.files ? this.#propose({ type: 'run-files-delete', runId }) : DONE;
     });
   }
 
@@ -169,7 +169,7 @@ export class ArchiveWriter {
   #neededOf(ids: readonly string[]): ReadonlySet<string> {
     if (ids.length === 0) return new Set();
     const parents = new Set([...this.#held].flat());
-    for (const { spec } of this.#deps.tables.activeRuns())
+    for (const { spec } of this.#deps.stateStore.activeRuns())
       if (spec.after ?? spec.inputs) for (const id of parentsOf(spec)) parents.add(id);
     return parents.intersection(new Set(ids));
   }

@@ -3,8 +3,8 @@ import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ArrayView } from '../../arrays/view.ts';
 import type { Clock, Logger, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
 import type { SubmitRequest } from '../requests.ts';
@@ -12,8 +12,8 @@ import type { RunService } from '../runs/run-service.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
 export interface ArrayDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly runs: Pick<RunService, 'submit' | 'validate'>;
   readonly scheduler: Pick<SchedulingLoop, 'queueRoom'>;
   readonly vault: Pick<SecretService, 'seal' | 'open'>;
@@ -29,7 +29,7 @@ export const unknownArray = (id: string): Answer<never> =>
     message: `there is no array ${JSON.stringify(id)}, or it has expired; GET /arrays lists them`,
   });
 
-export function findArray({ arrays }: Pick<Tables, 'arrays'>, id: string): Answer<ArrayView> {
+export function findArray({ arrays }: Pick<StateStore, 'arrays'>, id: string): Answer<ArrayView> {
   const array = arrays.get(id);
   return array === undefined ? unknownArray(id) : succeed(array);
 }

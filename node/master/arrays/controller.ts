@@ -34,10 +34,10 @@ export class ArrayController {
   }
 
   start(): void {
-    const { clock, tables } = this.#deps;
+    const { clock, stateStore } = this.#deps;
     this.#stops = [
       clock.every(PERIOD_MS, () => void this.#wake(0)),
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (type.startsWith('array-')) void this.#wake(0);
         else if (this.#hasPending) void this.#wake(REFILL_MS);
       }),
@@ -49,18 +49,18 @@ export class ArrayController {
   }
 
   async #wake(delayMs: number): Promise<void> {
-    const { tables, clock, logger } = this.#deps;
+    const { stateStore, clock, logger } = this.#deps;
     this.#isDue = true;
-    if (this.#isBusy || tables.arrays.all().length === 0) return;
+    if (this.#isBusy || stateStore.arrays.all().length === 0) return;
     this.#isBusy = true;
     try {
       for (let waitMs = delayMs; this.#isDue && this.#stops.length > 0; ) {
         await pause(clock, waitMs);
         this.#isDue = false;
         let progressed = false;
-        for (const array of tables.arrays.all())
+        for (const array of stateStore.arrays.all())
           if (this.#stops.length > 0 && (await this.#step(array))) progressed = true;
-        this.#hasPending = tables.arrays.all().some(({ items }) => items.counts.pending > 0);
+        this.#hasPending = stateStore.arrays.all().some(({ items }) => items.counts.pending > 0);
         this.#isDue ||= progressed;
         waitMs = progressed ? 0 : REFILL_MS;
       }

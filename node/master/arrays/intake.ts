@@ -52,7 +52,10 @@ export class ArrayIntake {
       ...stable
     } = request;
     const digest = digestOf([stable, secrets.map(({ name, value }) => [name, value.length])]);
-    const known = this.#deps.tables.arrays.withKey(request.tenant ?? DEFAULT_TENANT, request.idempotencyKey);
+    const known = this.#deps.stateStore.arrays.withKey(
+      request.tenant ?? DEFAULT_TENANT,
+      request.idempotencyKey,
+    );
     const created = known ? succeed(known) : await this.#create(request, digest);
     if (!created.ok) return created;
     const { spec } = created.value.header;
@@ -65,7 +68,7 @@ export class ArrayIntake {
   }
 
   async #create(request: ArrayRequest, digest: string): Promise<Answer<ArrayView>> {
-    const { tables, vault, random, clock } = this.#deps;
+    const { stateStore, vault, random, clock } = this.#deps;
     const {
       tenant = DEFAULT_TENANT,
       functionName,
@@ -76,10 +79,10 @@ export class ArrayIntake {
       items,
       ...template
     } = request;
-    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
-    const task = resolveFunction(tables, { tenant, name: functionName });
+    if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
+    const task = resolveFunction(stateStore, { tenant, name: functionName });
     if (!task.ok) return task;
-    const alias = tables.aliasNamed(functionName, tenant);
+    const alias = stateStore.aliasNamed(functionName, tenant);
     const id = random.id();
     const sealed = await vault.seal(`array ${id}`, secrets);
     if (!sealed.ok) return sealed;
@@ -102,13 +105,13 @@ export class ArrayIntake {
       specBytes(array) + bytesOf(items),
     );
     if (!committed.ok) return committed;
-    const stored = tables.arrays.get(id) ?? tables.arrays.withKey(tenant, idempotencyKey);
+    const stored = stateStore.arrays.get(id) ?? stateStore.arrays.withKey(tenant, idempotencyKey);
     return stored ? succeed(stored) : fail(STALE_KEY);
   }
 
   /** Repeating a chunk has no effect. The array starts with its last item. */
   async append(id: string, offset: number, items: readonly string[]): Promise<Answer<ArrayView>> {
-    const found = findArray(this.#deps.tables, id);
+    const found = findArray(this.#deps.stateStore, id);
     if (!found.ok) return found;
     const { spec, uploaded } = found.value.header;
     if (offset > uploaded) return misplaced(found.value, offset, items.length);
@@ -157,9 +160,9 @@ export class ArrayIntake {
 
   /** One at a time, so that concurrent requests cannot exceed a tenant's limits together. */
   #commit(command: ArrayCommand, tenant: string, bytes: number): Promise<Answer<void>> {
-    const { tables, propose, clock } = this.#deps;
+    const { stateStore, propose, clock } = this.#deps;
     return this.#commits.take(async (): Promise<Answer<void>> => {
-      const evicted = planEviction(tables.arrays.all(), tenant, {
+      const evicted = planEviction(stateStore.arrays.all(), tenant, {
         arrays: command.type === 'array-create' ? 1 : 0,
         bytes,
       });

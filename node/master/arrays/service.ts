@@ -27,14 +27,14 @@ export class ArrayService {
 
   /** Once this is committed, this master or the next one cancels the runs. */
   async cancel(arrayId: string): Promise<Answer<ArrayView>> {
-    const { tables, propose, clock } = this.#deps;
+    const { stateStore, propose, clock } = this.#deps;
     const outcome = await propose({ type: 'array-cancel', arrayId, atMs: clock.nowMs() });
-    return outcome.ok ? findArray(tables, arrayId) : unavailable(outcome.error);
+    return outcome.ok ? findArray(stateStore, arrayId) : unavailable(outcome.error);
   }
 
   /** Before a forced deletion of the task: its arrays would keep replacing the cancelled runs. */
   async cancelAllOf(taskId: string): Promise<void> {
-    for (const array of this.#deps.tables.arrays.all())
+    for (const array of this.#deps.stateStore.arrays.all())
       if (array.header.spec.taskId === taskId && !isFinished(array)) await this.cancel(array.header.spec.id);
   }
 
@@ -42,8 +42,8 @@ export class ArrayService {
     arrayId: string,
     request: RetryRequest,
   ): Promise<Answer<{ readonly array: ArrayView; readonly count: number }>> {
-    const { tables, propose, clock, random } = this.#deps;
-    const found = findArray(tables, arrayId);
+    const { stateStore, propose, clock, random } = this.#deps;
+    const found = findArray(stateStore, arrayId);
     if (!found.ok) return found;
     const array = found.value;
     const { spec } = array.header;
@@ -51,11 +51,11 @@ export class ArrayService {
     if (isPastDeadline(spec, atMs))
       return conflict(`the deadline of array ${arrayId} has passed; submit its failed items as a new array`);
     const newest = request.latest
-      ? resolveFunction(tables, { tenant: spec.tenant, name: arrayReference(spec) })
+      ? resolveFunction(stateStore, { tenant: spec.tenant, name: arrayReference(spec) })
       : null;
     if (newest?.ok === false) return newest;
     const taskId = newest?.value.id ?? spec.taskId;
-    if (tables.task(taskId) === undefined)
+    if (stateStore.task(taskId) === undefined)
       return conflict(
         `the version of ${spec.functionName} that array ${arrayId} ran was deleted; retry with the newest one (latest=true, --latest)`,
       );

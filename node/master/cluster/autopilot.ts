@@ -6,7 +6,7 @@
 import { memberToPlan, planMembership } from '../../consensus/membership.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 const PERIOD_MS = 250;
@@ -22,7 +22,7 @@ export interface AutopilotOptions {
 
 export interface AutopilotDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'changeConfiguration'>;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -45,7 +45,7 @@ export class Autopilot {
   start(): void {
     this.#stops = [
       this.#deps.clock.every(PERIOD_MS, () => void this.step()),
-      this.#deps.tables.onApplied((command) => {
+      this.#deps.stateStore.onApplied((command) => {
         if (command.type.startsWith('member-')) this.#deps.clock.after(0, () => void this.step());
       }),
     ];
@@ -80,7 +80,7 @@ export class Autopilot {
       maxVoters: this.#options.voters,
       answering: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
       members: [
-        ...this.#deps.tables.members().map(({ id, mayVote }) => {
+        ...this.#deps.stateStore.members().map(({ id, mayVote }) => {
           return { ...memberToPlan(status, id, mayVote), isGone: isGone(id) };
         }),
         ...this.#stillHearing(status).map((id) => ({ id, alive: true, caughtUp: false, mayVote: true })),
@@ -105,7 +105,7 @@ export class Autopilot {
   #stillHearing({ configuration, progress }: ConsensusStatus): NodeId[] {
     const now = this.#deps.clock.monotonicMs();
     const nodes = [...configuration.voters, ...configuration.learners];
-    const leaving = nodes.filter((id) => progress.has(id) && !this.#deps.tables.member(id));
+    const leaving = nodes.filter((id) => progress.has(id) && !this.#deps.stateStore.member(id));
     for (const id of this.#leaving.keys()) if (!leaving.includes(id)) this.#leaving.delete(id);
     return leaving.filter((id) => {
       const since = this.#leaving.get(id) ?? now;

@@ -9,17 +9,17 @@ import {
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { silenceMs } from '../../membership/pace.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 const PERIOD_MS = 250;
 const MAX_NAMED_MEMBERS = 10;
 
 export interface ClusterState {
-  readonly tables: Pick<Tables, 'featureLevel' | 'members'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'members'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
 }
 
 export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<void> =>
@@ -28,11 +28,11 @@ export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<
 /** Only the committed level decides. Gossip is used to name the members that hold the level back. */
 export function requireLevel(
   { level, title }: { readonly level: number; readonly title: string },
-  { tables, board }: ClusterState,
+  { stateStore, statusCache }: ClusterState,
 ): Answer<void> {
-  if (tables.featureLevel >= level) return succeed(undefined);
-  const blockers = tables.members().flatMap(({ id, name }) => {
-    const notice = board.get(id)?.notice;
+  if (stateStore.featureLevel >= level) return succeed(undefined);
+  const blockers = stateStore.members().flatMap(({ id, name }) => {
+    const notice = statusCache.get(id)?.notice;
     if (notice === undefined) return [`${name} (unreachable)`];
     return advertisedLevel(notice) < level ? [`${name} (level ${advertisedLevel(notice)})`] : [];
   });
@@ -41,7 +41,7 @@ export function requireLevel(
     blockers.length === 0
       ? 'it rises as soon as all members are up: check "fsched status" and try again'
       : `upgrade and start these members, or remove them: ${blockers.slice(0, MAX_NAMED_MEMBERS).join(', ')}${more}`;
-  const message = `${title} need feature level ${level}, but the cluster is at level ${tables.featureLevel}; ${remedy}`;
+  const message = `${title} need feature level ${level}, but the cluster is at level ${stateStore.featureLevel}; ${remedy}`;
   return fail({ code: 'CONFLICT', message });
 }
 
@@ -73,12 +73,12 @@ export class LevelRaiser {
   }
 
   async #raise(): Promise<void> {
-    const { tables, propose, logger } = this.#deps;
-    if (tables.featureLevel >= SUPPORTED_LEVEL) return this.stop();
+    const { stateStore, propose, logger } = this.#deps;
+    if (stateStore.featureLevel >= SUPPORTED_LEVEL) return this.stop();
     if (this.#isProposing) return;
-    const members = tables.members().map(({ id }) => id);
+    const members = stateStore.members().map(({ id }) => id);
     const level = Math.min(SUPPORTED_LEVEL, ...members.map((id) => this.#levelOf(id)));
-    if (level <= tables.featureLevel) return;
+    if (level <= stateStore.featureLevel) return;
     this.#isProposing = true;
     try {
       const outcome = await propose({ type: 'feature-level', level, members });
@@ -89,12 +89,12 @@ export class LevelRaiser {
   }
 
   #levelOf(id: NodeId): number {
-    const { self, tables, board, clock } = this.#deps;
+    const { self, stateStore, statusCache, clock } = this.#deps;
     if (id === self) return SUPPORTED_LEVEL;
-    const heard = board.get(id);
+    const heard = statusCache.get(id);
     // A silent member may be in the middle of a rollback, so its last notice does not count.
     const isFresh =
-      heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silenceMs(tables.members().length);
+      heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silenceMs(stateStore.members().length);
     return isFresh ? advertisedLevel(heard.notice) : BASE_LEVEL;
   }
 }

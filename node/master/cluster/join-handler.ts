@@ -22,12 +22,12 @@ import { isTokenFault, TOKEN_ADVICE } from '../../lib/token-advice.ts';
 import { Allowance } from '../../mesh/allowance.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { isDialable } from '../../net/addresses.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 export interface JoinHandlerDependencies {
   readonly mesh: Pick<Mesh, 'id'>;
-  readonly tables: Pick<Tables, 'member' | 'members' | 'tokens' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'member' | 'members' | 'tokens' | 'featureLevel'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -96,8 +96,8 @@ export class JoinHandler {
 
   /** The new address or name of a member; also the founder's row, when it has put in none yet. */
   async #announced(from: NodeId, member: NewMember): Promise<Admitted> {
-    const { mesh, tables, clock } = this.#deps;
-    const known = tables.member(from);
+    const { mesh, stateStore, clock } = this.#deps;
+    const known = stateStore.member(from);
     // The founder of a cluster, its master, stands in no table before it has put itself there.
     if (member.id !== from || (!known && from !== mesh.id)) return fail(NOT_YOURSELF);
     const { mayVote, joinedBy, joinedAtMs } = known ?? {
@@ -113,7 +113,7 @@ export class JoinHandler {
 
   async #joined(from: NodeId, member: NewMember, proof: ShownProof, featureLevel: number): Promise<Admitted> {
     const { bearer } = proof;
-    const token = bearer.type === 'token' ? this.#deps.tables.tokens.join(bearer.id) : undefined;
+    const token = bearer.type === 'token' ? this.#deps.stateStore.tokens.join(bearer.id) : undefined;
     const parties = { dialler: member.id, answerer: from, ...purposeOf({ type: 'join', member }) };
     if (token && isProof(token.key, parties, proof)) return this.#admit(token.id, member, featureLevel);
     const message = `node ${member.id} has not proved to ${from} that it holds a join token for this request`;
@@ -125,11 +125,11 @@ export class JoinHandler {
    * is new of it. What it proved once any member can bring again, as often as it likes.
    */
   async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<Admitted> {
-    const { tables, clock } = this.#deps;
-    if (featureLevel < tables.featureLevel) return this.#outdated(featureLevel);
+    const { stateStore, clock } = this.#deps;
+    if (featureLevel < stateStore.featureLevel) return this.#outdated(featureLevel);
     const atMs = clock.nowMs();
-    const token = tables.tokens.join(tokenId);
-    const known = tables.member(member.id);
+    const token = stateStore.tokens.join(tokenId);
+    const known = stateStore.member(member.id);
     if (known && token?.revokedAtMs === null) return succeed(known);
     const mayVote = token?.role !== 'worker';
     const row = { ...member, mayVote, joinedBy: tokenId, joinedAtMs: atMs };
@@ -137,18 +137,21 @@ export class JoinHandler {
   }
 
   #outdated(featureLevel: number): Admitted {
-    return fail({ code: 'OUTDATED', message: upgradeAdvice(featureLevel, this.#deps.tables.featureLevel) });
+    return fail({
+      code: 'OUTDATED',
+      message: upgradeAdvice(featureLevel, this.#deps.stateStore.featureLevel),
+    });
   }
 
   async #commit(row: Member, command: Command): Promise<Admitted> {
-    const { tables, propose } = this.#deps;
-    if (!tables.member(row.id) && tables.members().length >= MAX_MEMBERS) return fail(FULL);
+    const { stateStore, propose } = this.#deps;
+    if (!stateStore.member(row.id) && stateStore.members().length >= MAX_MEMBERS) return fail(FULL);
     const outcome = await propose(command);
     if (!outcome.ok) {
       const { error: api } = unavailable(outcome.error);
       return fail({ code: api.code, message: api.message, api });
     }
-    if (outcome.value.ok) return succeed(tables.member(row.id) ?? row);
+    if (outcome.value.ok) return succeed(stateStore.member(row.id) ?? row);
     const { code } = outcome.value;
     if (isTokenFault(code)) return fail({ code, message: TOKEN_ADVICE[code] });
     if (code === 'OUTDATED' && command.type === 'member-admit')

@@ -8,8 +8,8 @@ import { chooseSuccessor } from '../../consensus/transfer.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
 import { type BackOffRange, backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 const PERIOD_MS = 250;
@@ -18,8 +18,8 @@ const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
 
 export interface LeaderTransferDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'transfer'>;
-  readonly tables: Tables;
-  readonly board: CapacityBoard;
+  readonly stateStore: StateStore;
+  readonly statusCache: NodeStatusCache;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -27,9 +27,12 @@ export interface LeaderTransferDependencies {
 /** A voter that is neither drained nor stops; null where there is none. */
 export const successorTo = (
   status: ConsensusStatus,
-  { tables, board }: Pick<LeaderTransferDependencies, 'tables' | 'board'>,
+  { stateStore, statusCache }: Pick<LeaderTransferDependencies, 'stateStore' | 'statusCache'>,
 ): NodeId | null =>
-  chooseSuccessor(status, (id) => !tables.isDrained(id) && board.get(id)?.notice.takesRuns !== false);
+  chooseSuccessor(
+    status,
+    (id) => !stateStore.isDrained(id) && statusCache.get(id)?.notice.takesRuns !== false,
+  );
 
 export class LeaderTransfer {
   readonly #deps: LeaderTransferDependencies;
@@ -52,11 +55,11 @@ export class LeaderTransfer {
 
   /** Begins to hand over; what comes of it is seen by who leads then. @param wanted null: whoever is best */
   begin(wanted: NodeId | null): Answer<Member> {
-    const { consensus, tables } = this.#deps;
+    const { consensus, stateStore } = this.#deps;
     const status = consensus.status();
     const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
     if (to === null) return refuse('no other voter is responding: start one, or add members');
-    const member = tables.member(to);
+    const member = stateStore.member(to);
     if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is not a member; see /cluster/workers` });
     if (to === status.id) return refuse(`${member.name} is master already`);
     if (!status.configuration.voters.includes(to))
@@ -68,9 +71,9 @@ export class LeaderTransfer {
   }
 
   #step(): void {
-    const { consensus, tables, clock } = this.#deps;
+    const { consensus, stateStore, clock } = this.#deps;
     const status = consensus.status();
-    if (this.#isBusy || !tables.isDrained(status.id) || clock.monotonicMs() < this.#notBeforeMs) return;
+    if (this.#isBusy || !stateStore.isDrained(status.id) || clock.monotonicMs() < this.#notBeforeMs) return;
     const to = successorTo(status, this.#deps);
     if (to !== null) void this.#transfer(to);
   }

@@ -5,8 +5,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -22,10 +22,10 @@ export interface FileServiceOptions {
 }
 
 export interface FileServiceDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: Pick<RunHistory, 'run'>;
   readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
@@ -58,16 +58,18 @@ export class FileService {
 
   /** Resolves once a quorum has the file on disk. Uploading the same content again renews it. */
   async upload(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>> {
-    const { tables, shelf, replicate, propose, clock } = this.#deps;
+    const { stateStore, shelf, replicate, propose, clock } = this.#deps;
     const supported = requireFeature('functions', this.#deps);
     if (!supported.ok) return supported;
-    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
-    if (tables.files.all().filter((file) => file.tenant === tenant).length >= MAX_UPLOADS) {
+    if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
+    if (stateStore.files.all().filter((file) => file.tenant === tenant).length >= MAX_UPLOADS) {
       const message = `${tenant} has reached the limit of ${MAX_UPLOADS} uploaded files: delete some, or wait until they expire`;
       return fail({ code: 'CONFLICT', message });
     }
     const { maxFileBytes } = this.#options;
-    const quotas = lineageOf(tenant).flatMap((name) => tables.tenants.get(name)?.limits.storedBytes ?? []);
+    const quotas = lineageOf(tenant).flatMap(
+      (name) => stateStore.tenants.get(name)?.limits.storedBytes ?? [],
+    );
     const limit = Math.min(maxFileBytes, ...quotas);
     const stored = await shelf.ingest(content, limit);
     if (!stored.ok) {
@@ -88,7 +90,7 @@ export class FileService {
 
   /** Counts files against the quota until they are committed, so that concurrent writers cannot exceed it together. */
   reserve(tenant: string, files: readonly BlobRef[]): Answer<Disposable> {
-    const message = overQuota(this.#deps.tables, tenant, (name) => ({
+    const message = overQuota(this.#deps.stateStore, tenant, (name) => ({
       files: [
         ...files,
         ...[...this.#reservations].flatMap((each) => (isWithin(each.tenant, name) ? each.files : [])),
@@ -102,18 +104,18 @@ export class FileService {
 
   /** Runs that already have the file as an input retain it until they finish. */
   async delete(tenant: string, sha256: string): Promise<Answer<void>> {
-    if (this.#deps.tables.files.get({ tenant, sha256 }) === undefined)
+    if (this.#deps.stateStore.files.get({ tenant, sha256 }) === undefined)
       return fail({ code: 'NOT_FOUND', message: `${tenant} has no uploaded file ${sha256}` });
     const outcome = await this.#deps.propose({ type: 'file-delete', tenant, sha256 });
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }
 
   async deleteOutputs(runId: string): Promise<Answer<void>> {
-    const { tables, history, writer } = this.#deps;
+    const { stateStore, history, writer } = this.#deps;
     const run = await history.run(runId);
     if (run?.result?.files === undefined)
       return fail({ code: 'NOT_FOUND', message: `run ${runId} has no output files` });
-    const consumer = tables
+    const consumer = stateStore
       .activeRuns()
       .find(({ spec }) => spec.inputs?.some((input) => 'runId' in input && input.runId === runId));
     if (consumer !== undefined) {
@@ -126,12 +128,12 @@ export class FileService {
   }
 
   #expire(): void {
-    const { tables, propose, clock } = this.#deps;
+    const { stateStore, propose, clock } = this.#deps;
     const uploadedBeforeMs = clock.nowMs() - UPLOAD_RETENTION_MS;
     if (
-      tables.files
+      stateStore.files
         .all()
-        .some((file) => file.uploadedAtMs < uploadedBeforeMs && !tables.arrays.needsFile(file))
+        .some((file) => file.uploadedAtMs < uploadedBeforeMs && !stateStore.arrays.needsFile(file))
     )
       void propose({ type: 'files-expire', uploadedBeforeMs });
   }

@@ -11,7 +11,7 @@ import {
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, outputFiles } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
 type ParentOutput = Exclude<RunInput, RunFile>;
 export type InputRequest = Omit<RunFile, 'size'> | ParentOutput;
@@ -22,13 +22,13 @@ export const isBelow = (path: string, parent: string): boolean =>
 
 /** A hash alone grants no access: the tenant must have uploaded that content. */
 export function findUpload(
-  tables: Pick<Tables, 'files' | 'tasks'>,
+  stateStore: Pick<StateStore, 'files' | 'tasks'>,
   tenant: string,
   sha256: string,
 ): Answer<BlobRef> {
   const file =
-    tables.files.get({ tenant, sha256 }) ??
-    tables.tasks().find((task) => task.sha256 === sha256 && tenantOf(task) === tenant);
+    stateStore.files.get({ tenant, sha256 }) ??
+    stateStore.tasks().find((task) => task.sha256 === sha256 && tenantOf(task) === tenant);
   if (file !== undefined) return succeed({ sha256, size: file.size });
   const message = `${tenant} has no uploaded file ${sha256}; uploads expire after 24 hours, so upload it again`;
   return fail({ code: 'NOT_FOUND', message });
@@ -36,7 +36,7 @@ export function findUpload(
 
 /** @param parents the runs that this one waits for */
 export function admitInputs(
-  tables: Pick<Tables, 'files' | 'tasks' | 'run'>,
+  stateStore: Pick<StateStore, 'files' | 'tasks' | 'run'>,
   tenant: string,
   requested: readonly InputRequest[],
   parents: readonly string[],
@@ -48,8 +48,8 @@ export function admitInputs(
   for (const input of requested) {
     const found =
       'sha256' in input
-        ? findUpload(tables, tenant, input.sha256)
-        : checkParent(tables, tenant, input, parents);
+        ? findUpload(stateStore, tenant, input.sha256)
+        : checkParent(stateStore, tenant, input, parents);
     if (!found.ok) return found;
     inputs.push({ ...found.value, name: input.name });
   }
@@ -57,20 +57,20 @@ export function admitInputs(
 }
 
 function checkParent(
-  tables: Pick<Tables, 'run'>,
+  stateStore: Pick<StateStore, 'run'>,
   tenant: string,
   input: ParentOutput,
   parents: readonly string[],
 ): Answer<ParentOutput> {
   const { runId, output } = input;
-  const parent = tables.run(runId);
+  const parent = stateStore.run(runId);
   if (parent === undefined || tenantOf(parent.spec) !== tenant)
     return fail({
       code: 'NOT_FOUND',
       message: `${tenant} has no run ${runId} to take the input ${input.name} from`,
     });
   if (isTerminal(parent)) {
-    const staged = stageInputs(tables, [input]);
+    const staged = stageInputs(stateStore, [input]);
     return staged.ok ? succeed(input) : fail({ code: 'NOT_FOUND', message: staged.error });
   }
   if (!parents.includes(runId))
@@ -87,12 +87,12 @@ function checkParent(
 
 /** The files to put into the working directory, or why an input is not available. */
 export function stageInputs(
-  tables: Pick<Tables, 'run'>,
+  stateStore: Pick<StateStore, 'run'>,
   inputs: readonly RunInput[],
 ): Outcome<readonly RunFile[], string> {
   const files: RunFile[] = [];
   for (const input of inputs) {
-    const found = 'sha256' in input ? succeed([input]) : outputsOf(tables, input);
+    const found = 'sha256' in input ? succeed([input]) : outputsOf(stateStore, input);
     if (!found.ok) return fail(`the input ${input.name} is not available: ${found.error}`);
     if (files.push(...found.value) > MAX_STAGED_FILES)
       return fail(`the inputs have more than ${MAX_STAGED_FILES} files: pack them into archives`);
@@ -104,10 +104,10 @@ export function stageInputs(
 }
 
 function outputsOf(
-  tables: Pick<Tables, 'run'>,
+  stateStore: Pick<StateStore, 'run'>,
   { name, runId, output }: ParentOutput,
 ): Outcome<readonly RunFile[], string> {
-  const parent = tables.run(runId);
+  const parent = stateStore.run(runId);
   if (parent === undefined) return fail(`run ${runId} has expired`);
   if (!isTerminal(parent)) return fail(`run ${runId} has not finished`);
   if (parent.filesDeleted) return fail(`the outputs of run ${runId} were deleted`);

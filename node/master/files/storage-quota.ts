@@ -2,9 +2,9 @@
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs, retainedFiles } from '../../state/blobs.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
-export type StorageTables = Pick<Tables, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive'>;
+export type StorageState = Pick<StateStore, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive'>;
 
 interface Addition {
   readonly task?: BlobRef;
@@ -15,36 +15,38 @@ interface Addition {
  * Each task version counts in full. Environments, uploads and outputs count once per distinct content, and archived
  * outputs once per segment.
  */
-export function storedBytes(tables: StorageTables, tenant: string, added: Addition = {}): number {
+export function storedBytes(stateStore: StorageState, tenant: string, added: Addition = {}): number {
   const isOwn = (entity: { readonly tenant?: string }): boolean => isWithin(tenantOf(entity), tenant);
-  const tasks = tables.tasks().filter((task) => isOwn(task) && task.staged === undefined);
+  const tasks = stateStore.tasks().filter((task) => isOwn(task) && task.staged === undefined);
   const files = [
     ...tasks.flatMap(dependencyBlobs),
-    ...tables.files.all().filter(isOwn),
+    ...stateStore.files.all().filter(isOwn),
     ...(added.files ?? []),
   ];
-  for (const run of tables.runs())
+  for (const run of stateStore.runs())
     if ((run.spec.inputs ?? run.spec.outputs) !== undefined && isOwn(run.spec))
       files.push(...retainedFiles(run));
   const distinct = new Map(files.map((file) => [file.sha256, file]));
   const code = added.task === undefined ? tasks : [...tasks, added.task];
   for (const { sha256 } of code) distinct.delete(sha256);
-  const archived = tables.archive.segments.filter(isOwn).reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+  const archived = stateStore.archive.segments
+    .filter(isOwn)
+    .reduce((sum, { fileBytes }) => sum + fileBytes, 0);
   return [...code, ...distinct.values()].reduce((sum, { size }) => sum + size, archived);
 }
 
 /** Why the addition exceeds the quota of the tenant or of one of its parents; null if it fits. */
 export function overQuota(
-  tables: StorageTables,
+  stateStore: StorageState,
   tenant: string,
   addedTo: (name: string) => Addition,
 ): string | null {
   for (const name of lineageOf(tenant)) {
-    const limit = tables.tenants.get(name)?.limits.storedBytes ?? null;
+    const limit = stateStore.tenants.get(name)?.limits.storedBytes ?? null;
     if (limit === null) continue;
-    const total = storedBytes(tables, name, addedTo(name));
+    const total = storedBytes(stateStore, name, addedTo(name));
     if (total <= limit) continue;
-    const used = storedBytes(tables, name);
+    const used = storedBytes(stateStore, name);
     if (total > used)
       return `${name} may store ${limit} bytes, has ${used}, and needs ${total - used} more: delete unused tasks or files, or raise its quota`;
   }

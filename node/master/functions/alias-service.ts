@@ -13,12 +13,12 @@ import {
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { LoadOptions } from '../instances/version-loader.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
-import { type HostTables, requireFreeHost } from './host-names.ts';
+import { type HostState, requireFreeHost } from './host-names.ts';
 
 /** A move is often the remedy for an outage, so it does not wait long for a slow handler. */
 const LOAD_WAIT_MS = 5_000;
@@ -42,15 +42,15 @@ export interface AliasView {
 }
 
 export interface AliasServiceDependencies extends ClusterState {
-  readonly tables: ClusterState['tables'] & HostTables & Pick<Tables, 'versionsOf'>;
+  readonly stateStore: ClusterState['stateStore'] & HostState & Pick<StateStore, 'versionsOf'>;
   readonly propose: Propose;
   readonly load: (taskId: string, options: LoadOptions) => Promise<unknown>;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly random: Pick<Random, 'id'>;
 }
 
-export function viewAlias(tables: Pick<Tables, 'versionsOf'>, alias: Alias): AliasView {
-  const versions = tables.versionsOf(alias.functionName, alias.tenant);
+export function viewAlias(stateStore: Pick<StateStore, 'versionsOf'>, alias: Alias): AliasView {
+  const versions = stateStore.versionsOf(alias.functionName, alias.tenant);
   const numberOf = (taskId: string | null): number =>
     versions.findLast(({ id }) => taskId === null || id === taskId)?.version ?? 0;
   const { canary } = alias;
@@ -75,15 +75,15 @@ export class AliasService {
   }
 
   async put(key: AliasKey, change: AliasChange): Promise<Answer<AliasView>> {
-    const { tables, propose } = this.#deps;
+    const { stateStore, propose } = this.#deps;
     const supported = requireFeature('aliases', this.#deps);
     if (!supported.ok) return supported;
-    const stored = tables.aliases.get(key);
+    const stored = stateStore.aliases.get(key);
     const expected = checkRevision(key, stored, change.ifRevision);
     if (!expected.ok) return expected;
     const next = this.#changed(key, stored, change);
     if (!next.ok) return next;
-    const view = viewAlias(tables, next.value);
+    const view = viewAlias(stateStore, next.value);
     await this.#preload(stored, next.value);
     const outcome = await propose({
       type: 'alias-put',
@@ -95,17 +95,17 @@ export class AliasService {
     if (outcome.value.code === 'FULL')
       return conflict(`${key.functionName} has ${MAX_ALIASES_PER_FUNCTION} aliases, the limit; delete one`);
     // Another change came first. The change is checked against that one's result.
-    if (!isDeepStrictEqual(tables.aliases.get(key), stored)) return this.put(key, change);
+    if (!isDeepStrictEqual(stateStore.aliases.get(key), stored)) return this.put(key, change);
     return conflict(`a version of ${key.functionName} was deleted meanwhile; "fsched task list" lists them`);
   }
 
   async delete(key: AliasKey, ifRevision?: string): Promise<Answer<AliasView>> {
-    const { tables, propose } = this.#deps;
-    const stored = tables.aliases.get(key);
+    const { stateStore, propose } = this.#deps;
+    const stored = stateStore.aliases.get(key);
     if (stored === undefined) return unknownAlias(key);
     const expected = checkRevision(key, stored, ifRevision);
     if (!expected.ok) return expected;
-    const view = viewAlias(tables, stored);
+    const view = viewAlias(stateStore, stored);
     const outcome = await propose({ type: 'alias-delete', key, revision: stored.revision });
     if (!outcome.ok) return unavailable(outcome.error);
     return outcome.value.ok ? succeed(view) : this.delete(key, ifRevision);
@@ -113,8 +113,8 @@ export class AliasService {
 
   /** Loads the versions that gain the alias's calls, so that these find a process. A failure does not stop the move. */
   async #preload(before: Alias | undefined, after: Alias): Promise<void> {
-    const { tables, load, clock } = this.#deps;
-    const newest = tables.versionsOf(after.functionName, after.tenant).at(-1)?.id;
+    const { stateStore, load, clock } = this.#deps;
+    const newest = stateStore.versionsOf(after.functionName, after.tenant).at(-1)?.id;
     const [replaces, main] = [before && (before.taskId ?? newest), after.taskId ?? newest];
     const canary = after.canary?.taskId;
     const timeout = new AbortController();
@@ -127,10 +127,10 @@ export class AliasService {
   }
 
   #changed(key: AliasKey, stored: Alias | undefined, change: AliasChange): Answer<Alias> {
-    const { tables, clock, random } = this.#deps;
+    const { stateStore, clock, random } = this.#deps;
     const { tenant, functionName, name } = key;
     if (!isAliasName(name)) return refuse(`an alias name must have ${ALIAS_NAME_RULE}`);
-    if (tables.versionsOf(referenceOf(key), tenant).length > 0)
+    if (stateStore.versionsOf(referenceOf(key), tenant).length > 0)
       return conflict(`a function is named ${referenceOf(key)}; choose another alias name`);
     if ((change.url === 'token' || change.url === 'public') && !isHostLabel(hostLabelOf(key)))
       return refuse(
@@ -142,7 +142,7 @@ export class AliasService {
     if (url !== 'none' && (stored === undefined || stored.url === 'none')) {
       const own = { kind: 'alias', name: referenceOf(key) } as const;
       const remedy = 'choose another alias name, or pass --url none';
-      const free = requireFreeHost(tables, { tenant, name: hostLabelOf(key) }, [own], remedy);
+      const free = requireFreeHost(stateStore, { tenant, name: hostLabelOf(key) }, [own], remedy);
       if (!free.ok) return free;
     }
     const nowMs = clock.nowMs();
@@ -162,7 +162,7 @@ export class AliasService {
     change: AliasChange,
   ): Answer<Pick<Alias, 'taskId' | 'canary'>> {
     const { tenant, functionName } = key;
-    const versions = this.#deps.tables.versionsOf(functionName, tenant);
+    const versions = this.#deps.stateStore.versionsOf(functionName, tenant);
     if (versions.length === 0) return unknownName('function', { tenant, name: functionName });
     const idOf = (wanted: number): Answer<string> => {
       const task = versions.find(({ version }) => version === wanted);

@@ -5,7 +5,7 @@
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { prepareCall } from './function-call.ts';
@@ -16,11 +16,11 @@ export type SizedBenchmark = BenchmarkRequest &
   Pick<Profile, 'unsized'>;
 
 export function sizeBenchmark(
-  cluster: ClusterState & { readonly tables: Tables },
+  cluster: ClusterState & { readonly stateStore: StateStore },
   task: Task,
   request: BenchmarkRequest,
 ): Answer<SizedBenchmark> {
-  const call = prepareCall(cluster.tables, task, request);
+  const call = prepareCall(cluster.stateStore, task, request);
   if (!call.ok) return call;
   const { command, inputSize, parameters, sizeGuess } = call.value;
   const timeLimitMs = request.timeLimitMs ?? task.settings?.timeLimitMs ?? null;

@@ -18,7 +18,7 @@ import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { logTail, readOutput } from '../runs/run-log-tail.ts';
 import { warningsIn } from './build-warnings.ts';
 
@@ -29,7 +29,7 @@ export interface BuildServiceOptions {
 }
 
 export interface BuildServiceDependencies {
-  readonly tables: Pick<Tables, 'tasks'>;
+  readonly stateStore: Pick<StateStore, 'tasks'>;
   readonly admit: (spec: RunSpec) => Promise<Answer<Run>>;
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly shelf: Pick<BlobShelf, 'open'>;
@@ -97,7 +97,7 @@ export class BuildService {
   }
 
   #built(owner: Pick<Task, 'tenant'>, runtime: Runtime): { name: string; dependencies: Dependencies }[] {
-    return this.#deps.tables.tasks().flatMap((task) => {
+    return this.#deps.stateStore.tasks().flatMap((task) => {
       const dependencies = task.deployment?.dependencies;
       return dependencies?.runtime === runtime && tenantOf(task) === tenantOf(owner)
         ? [{ name: task.name, dependencies }]

@@ -4,7 +4,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 /** Whoever starts runs as fast as they are cancelled is to be stopped first. */
@@ -13,7 +13,7 @@ const MAX_ROUNDS = 5;
 const AT_ONCE = 64;
 
 export interface DeleteTaskDependencies {
-  readonly tables: Pick<Tables, 'task' | 'activeRuns' | 'aliasesUsing'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing'>;
   readonly propose: Propose;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -26,9 +26,9 @@ export interface DeletedTask {
 }
 
 /** Not even `force` deletes a version that an alias points to, so this is checked before anything is cancelled. */
-export function requireNoAlias(tables: DeleteTaskDependencies['tables'], id: string): Answer<void> {
-  const task = tables.task(id);
-  const names = task ? tables.aliasesUsing(task).map(referenceOf) : [];
+export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'], id: string): Answer<void> {
+  const task = stateStore.task(id);
+  const names = task ? stateStore.aliasesUsing(task).map(referenceOf) : [];
   if (names.length === 0) return succeed(undefined);
   const message = `task ${id} is in use by ${names.join(', ')}; move or delete the alias first ("fsched alias")`;
   return fail({ code: 'CONFLICT', message });
@@ -37,14 +37,14 @@ export function requireNoAlias(tables: DeleteTaskDependencies['tables'], id: str
 /** @param request `force`: runs that wait or run are cancelled, rather than keep the task */
 export async function deleteTask(
   { id, force }: { readonly id: string; readonly force: boolean },
-  { tables, propose, cancel, clock }: DeleteTaskDependencies,
+  { stateStore, propose, cancel, clock }: DeleteTaskDependencies,
 ): Promise<Answer<DeletedTask>> {
   const cancelledRuns: string[] = [];
-  const activeRuns = () => tables.activeRuns().filter(({ spec }) => spec.taskId === id);
+  const activeRuns = () => stateStore.activeRuns().filter(({ spec }) => spec.taskId === id);
   for (let round = 0; round < MAX_ROUNDS; round++) {
-    const task = tables.task(id);
+    const task = stateStore.task(id);
     if (!task) return fail({ code: 'NOT_FOUND', message: `there is no task "${id}"; GET /tasks lists them` });
-    const unused = requireNoAlias(tables, id);
+    const unused = requireNoAlias(stateStore, id);
     if (!unused.ok) return unused;
     for (let active = activeRuns(); force && active.length > 0; active = active.slice(AT_ONCE)) {
       const answers = await Promise.all(active.slice(0, AT_ONCE).map(({ spec }) => cancel(spec.id)));

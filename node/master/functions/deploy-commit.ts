@@ -8,7 +8,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../lib/mutex.ts';
 import { dependencyBlobs } from '../../state/blobs.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../state/task-versions.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../files/storage-quota.ts';
@@ -25,7 +25,7 @@ export const OUTDATED: ApiFailure = {
 };
 
 export interface CommitDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly nodes: () => readonly CapacityNotice[];
   readonly tasks: Pick<TaskService, 'limit'>;
   readonly vault: Pick<SecretService, 'seal' | 'open'>;
@@ -46,8 +46,8 @@ export function isUnchanged(
 }
 
 /** Whoever updates or rolls back expects callers to notice, but those of an alias do not. */
-function pinnedAliases(tables: Tables, task: Task): string[] {
-  const pinned = tables.aliases
+function pinnedAliases(stateStore: StateStore, task: Task): string[] {
+  const pinned = stateStore.aliases
     .ofFunction(task.name, tenantOf(task))
     .filter(({ taskId }) => taskId !== null && taskId !== task.id)
     .map(referenceOf);
@@ -88,7 +88,7 @@ export class VersionCommitter {
   checkQuota(tasks: readonly Task[]): Answer<void> {
     for (const task of tasks) {
       const files = [...tasks, ...tasks.flatMap(dependencyBlobs)];
-      const message = overQuota(this.#deps.tables, tenantOf(task), () => ({ task, files }));
+      const message = overQuota(this.#deps.stateStore, tenantOf(task), () => ({ task, files }));
       if (message !== null) return fail({ code: 'TOO_LARGE', message });
     }
     return succeed(undefined);
@@ -96,7 +96,7 @@ export class VersionCommitter {
 
   #limitOf(task: Task, request: Pending['request']): number | null {
     if ('changes' in request && request.changes.max_running === null) return null;
-    return task.maxRunning ?? this.#deps.tables.maxRunning(keyOfFunction(task));
+    return task.maxRunning ?? this.#deps.stateStore.maxRunning(keyOfFunction(task));
   }
 
   async #write(prepared: readonly Prepared[], write: WriteVersions): Promise<Answer<unknown>> {
@@ -117,7 +117,7 @@ export class VersionCommitter {
 
   #conflictOf({ task, isNew, verification, pending }: Prepared): ApiFailure | null {
     const { request, previous, sequence } = pending;
-    const newest = this.#deps.tables.taskNamed(task.name, tenantOf(task));
+    const newest = this.#deps.stateStore.taskNamed(task.name, tenantOf(task));
     const hasChanged = newest?.id !== previous?.id;
     if (hasChanged && ('changes' in request || isUnchanged(newest, task, pending, this.#deps)))
       return OUTDATED;
@@ -129,9 +129,10 @@ export class VersionCommitter {
   }
 
   async #create(tasks: readonly Task[]): Promise<Answer<void>> {
-    const { tables, propose } = this.#deps;
+    const { stateStore, propose } = this.#deps;
     for (const task of tasks) {
-      const isStaged = tables.task(task.id)?.staged && supports(tables.featureLevel, 'verifiedDeploys');
+      const isStaged =
+        stateStore.task(task.id)?.staged && supports(stateStore.featureLevel, 'verifiedDeploys');
       const outcome = await propose({ type: 'task-create', task, ...(isStaged && { replacesStaged: true }) });
       if (!outcome.ok) return unavailable(outcome.error);
       if (!outcome.value.ok) return fail(STALE_KEY);
@@ -141,25 +142,26 @@ export class VersionCommitter {
 
   /** If the master fails before this is done, repeating the deployment completes it. */
   async #finish({ task: draft, isNew, pending, ...findings }: Prepared): Promise<Answer<Deployed>> {
-    const { tables, tasks, nodes, propose } = this.#deps;
+    const { stateStore, tasks, nodes, propose } = this.#deps;
     const { id, name, sha256 } = draft;
     const tenant = tenantOf(draft);
     const limit = this.#limitOf(draft, pending.request);
-    if (tables.versionsOf(name, tenant).some(({ maxRunning = null }) => maxRunning !== limit)) {
+    if (stateStore.versionsOf(name, tenant).some(({ maxRunning = null }) => maxRunning !== limit)) {
       const limited = await tasks.limit(id, limit);
       if (!limited.ok) return limited;
     }
     for (const environment of draft.deployment?.dependencies?.environments ?? [])
-      if (withEnvironment(tables.task(id) ?? draft, environment) !== null)
+      if (withEnvironment(stateStore.task(id) ?? draft, environment) !== null)
         await propose({ type: 'task-environment', taskId: id, environment });
     const carryOver = await carryProfiles(this.#deps, pending.profiles, draft);
     // The version now retains the bundle, so deleting the version frees its quota at once.
-    if (tables.files.get({ tenant, sha256 }) !== undefined)
+    if (stateStore.files.get({ tenant, sha256 }) !== undefined)
       await propose({ type: 'file-delete', tenant, sha256 });
-    const task = tables.versionsOf(name, tenant).find((each) => each.id === id) ?? tables.task(id) ?? draft;
+    const task =
+      stateStore.versionsOf(name, tenant).find((each) => each.id === id) ?? stateStore.task(id) ?? draft;
     const { build, verification, dropped } = findings;
-    const warnings = [...findings.warnings, ...missingForGuarantee(task, tables.profiles(id), nodes())];
-    if ('changes' in pending.request) warnings.push(...pinnedAliases(tables, task));
+    const warnings = [...findings.warnings, ...missingForGuarantee(task, stateStore.profiles(id), nodes())];
+    if ('changes' in pending.request) warnings.push(...pinnedAliases(stateStore, task));
     return succeed({ task, isNew, carryOver, build, verification, dropped, warnings });
   }
 }

@@ -8,8 +8,8 @@ import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../files/run-inputs.ts';
@@ -32,8 +32,8 @@ import { admitChoice } from './runtime-choice.ts';
 import type { TaskService } from './task-service.ts';
 
 export interface DraftDependencies extends CodeDependencies, ImageDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly tasks: Pick<TaskService, 'validate'>;
@@ -64,7 +64,7 @@ const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
   const supported = requireFeature('functions', deps);
   if (!supported.ok) return supported;
-  const newest = 'changes' in request ? deps.tables.taskNamed(request.name, request.tenant) : undefined;
+  const newest = 'changes' in request ? deps.stateStore.taskNamed(request.name, request.tenant) : undefined;
   const sketch = await ('changes' in request ? fromStored(request, newest, deps) : fromUpload(request, deps));
   if (!sketch.ok) return sketch;
   const { secrets, warnings } = sketch.value;
@@ -72,7 +72,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   const task = request.amend?.(own) ?? own;
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
-  const previous = newest ?? deps.tables.taskNamed(task.name, request.tenant);
+  const previous = newest ?? deps.stateStore.taskNamed(task.name, request.tenant);
   // An update drops only what it was asked to.
   const dropped =
     'changes' in request && request.from === undefined ? [] : droppedSince(previous, task, secrets);
@@ -92,7 +92,7 @@ async function fromUpload(request: DeployRequest, deps: DraftDependencies): Prom
   if (config.image !== undefined) return fromImage(request, config.image, code, deps);
   if (code === undefined)
     return badRequest('give the uploaded code as "sha256" and "file_name", or an "image"');
-  const file = findUpload(deps.tables, tenant, code.sha256);
+  const file = findUpload(deps.stateStore, tenant, code.sha256);
   if (!file.ok) return file;
   const inspected = await inspectCode(code, config, ignoresConfigFile, deps);
   if (!inspected.ok) return inspected;
@@ -172,7 +172,7 @@ async function fromStored(
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
   const { tenant, name, from, code, changes } = request;
-  const base = from === undefined ? newest : deps.tables.task(from);
+  const base = from === undefined ? newest : deps.stateStore.task(from);
   if (base?.name !== name || base.staged || tenantOf(base) !== tenant) {
     const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; give its name without a version or alias`;
     return fail({ code: 'NOT_FOUND', message });

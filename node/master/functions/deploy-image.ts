@@ -27,7 +27,7 @@ import {
   OWN_ARCHITECTURE,
   searchPathOf,
 } from '../../images/start.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
 import type { FileService } from '../files/file-service.ts';
@@ -37,7 +37,7 @@ import type { Code } from './deploy-types.ts';
 import { checkSettings } from './read-config.ts';
 
 export interface ImageDependencies extends LoginReader {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly images: Images;
   readonly files: Pick<FileService, 'upload'>;
   /** The nodes that accept runs. */
@@ -100,7 +100,7 @@ export async function findImage(
   const warnings = nodes
     .filter((node) => !fits(node))
     .map(({ name, imageArchitecture: own }) => `${name} (${own ?? 'no sandbox'})`);
-  const record = tenant === DEFAULT_TENANT ? undefined : deps.tables.tenants.get(tenant);
+  const record = tenant === DEFAULT_TENANT ? undefined : deps.stateStore.tenants.get(tenant);
   return succeed({
     ...found,
     image: {
@@ -118,11 +118,11 @@ async function inspectUpload(
   setting: string,
   code: Code | undefined,
   architectures: readonly string[],
-  { tables, images }: ImageDependencies,
+  { stateStore, images }: ImageDependencies,
 ) {
   if (code === undefined)
     return badRequest(`${setting} has to be uploaded: run "fsched deploy --image ${setting}"`);
-  const file = findUpload(tables, tenant, code.sha256);
+  const file = findUpload(stateStore, tenant, code.sha256);
   if (!file.ok) return file;
   const read = await images.inspect(code.sha256, architectures);
   if (!read.ok) return notPulled(read.error);

@@ -52,7 +52,7 @@ export class DeployService {
 
   /** The deployments of an earlier master ended with it. */
   start(): void {
-    for (const task of this.#deps.tables.tasks()) if (task.staged) void this.#deps.discard(task.id);
+    for (const task of this.#deps.stateStore.tasks()) if (task.staged) void this.#deps.discard(task.id);
   }
 
   stop(): void {
@@ -90,7 +90,7 @@ export class DeployService {
   }
 
   async prepare(request: VersionRequest, onProgress?: OnProgress): Promise<Answer<Prepared>> {
-    const { tables, discard } = this.#deps;
+    const { stateStore, discard } = this.#deps;
     const sequence = ++this.#sequence;
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
@@ -123,12 +123,12 @@ export class DeployService {
     };
     const same = isUnchanged(previous, built, { request, secrets }, this.#deps) ? previous : undefined;
     const task = { ...built, id: same?.id ?? built.id };
-    const profiles = await findProfileSource(tables, task, (newest) =>
+    const profiles = await findProfileSource(stateStore, task, (newest) =>
       haveSameCode([newest, task], this.#deps),
     );
     const pending = { request, secrets, previous, profiles, sequence };
     await using cleanup = new AsyncDisposableStack();
-    cleanup.defer(async () => void (tables.task(built.id)?.staged && (await discard(built.id))));
+    cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await discard(built.id))));
     const verdict = await this.#verify(task, pending, onProgress);
     if (!verdict.ok) return verdict;
     const kept = cleanup.move();
@@ -191,6 +191,6 @@ export class DeployService {
   }
 
   #newestVersion(task: Task): number | null {
-    return this.#deps.tables.versionsOf(task.name, tenantOf(task)).at(-1)?.version ?? null;
+    return this.#deps.stateStore.versionsOf(task.name, tenantOf(task)).at(-1)?.version ?? null;
   }
 }

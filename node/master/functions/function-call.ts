@@ -6,7 +6,7 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import { type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { admitInputs, type InputRequest, isBelow, stageInputs } from '../files/run-inputs.ts';
 import { expandTemplate, parseTemplate } from './argument-template.ts';
 import { sizeCall } from './input-size.ts';
@@ -28,7 +28,7 @@ export type FunctionCall = Pick<
 
 /** Validates the call, so that a mistake is reported before a run exists. */
 export function prepareCall(
-  tables: Pick<Tables, 'files' | 'tasks' | 'run' | 'profiles'>,
+  stateStore: Pick<StateStore, 'files' | 'tasks' | 'run' | 'profiles'>,
   task: Task,
   request: CallRequest,
 ): Answer<FunctionCall> {
@@ -39,10 +39,10 @@ export function prepareCall(
   }
   const command = commandOf(task, request.command ?? task.command);
   if (!command.ok) return fail({ code: 'UNPROCESSABLE', message: command.error });
-  const inputs = admitInputs(tables, tenantOf(task), request.inputs ?? [], runsBefore(request.after));
+  const inputs = admitInputs(stateStore, tenantOf(task), request.inputs ?? [], runsBefore(request.after));
   if (!inputs.ok) return inputs;
-  const staged = stageInputs(tables, inputs.value);
-  const profiles = tables.profiles(task.id);
+  const staged = stageInputs(stateStore, inputs.value);
+  const profiles = stateStore.profiles(task.id);
   const sized = sizeCall(task, {
     inputSize,
     parameters,
@@ -147,12 +147,12 @@ type FunctionFields = Pick<
 
 /** The part of a dispatch that describes the function and its files, or why the run cannot start. */
 export function dispatchFields(
-  tables: Pick<Tables, 'run' | 'versionsOf' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'run' | 'versionsOf' | 'featureLevel'>,
   task: Task,
   spec: RunSpec,
 ): Outcome<FunctionFields, string> {
   const { deployment, settings = {} } = task;
-  const inputs = stageInputs(tables, spec.inputs ?? []);
+  const inputs = stageInputs(stateStore, spec.inputs ?? []);
   if (!inputs.ok) return inputs;
   const common = {
     ...(deployment !== undefined && { deployment }),
@@ -167,7 +167,7 @@ export function dispatchFields(
   const args = argumentsOf(task, call);
   if (!args.ok) return args;
   const numbered =
-    deployment && (tables.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === task.id) ?? task);
+    deployment && (stateStore.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === task.id) ?? task);
   return succeed({
     ...common,
     ...(numbered?.version !== undefined && { function: { name: task.name, version: numbered.version } }),
@@ -180,6 +180,6 @@ export function dispatchFields(
     ...(deployment?.handler != null &&
       spec.purpose === 'run' &&
       spec.secrets.length === 0 &&
-      supports(tables.featureLevel, 'instances') && { reuseProcess: true }),
+      supports(stateStore.featureLevel, 'instances') && { reuseProcess: true }),
   });
 }

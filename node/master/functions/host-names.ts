@@ -1,10 +1,10 @@
 /** Route sets, function URLs and alias URLs share the host names of a tenant. One name never has two owners. */
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { QualifiedName } from '../names.ts';
 
-export type HostTables = Pick<Tables, 'routeSets' | 'taskNamed' | 'aliases' | 'lambdaResources'>;
+export type HostState = Pick<StateStore, 'routeSets' | 'taskNamed' | 'aliases' | 'lambdaResources'>;
 
 export interface HostOwner {
   readonly kind: 'route set' | 'function' | 'alias';
@@ -13,15 +13,15 @@ export interface HostOwner {
 }
 
 /** An alias that inherits its URL setting counts even without a URL, because any move can give it one. */
-function ownersOf(tables: HostTables, host: QualifiedName): HostOwner[] {
+function ownersOf(stateStore: HostState, host: QualifiedName): HostOwner[] {
   const { tenant, name } = host;
-  const owners: HostOwner[] = tables.aliases
+  const owners: HostOwner[] = stateStore.aliases
     .all()
     .filter((alias) => alias.tenant === tenant && alias.url !== 'none' && hostLabelOf(alias) === name)
     .map((alias) => ({ kind: 'alias', name: referenceOf(alias) }));
-  if (tables.routeSets.named(host)) owners.push({ kind: 'route set', name });
-  if (tables.taskNamed(name, tenant)?.settings?.url) owners.push({ kind: 'function', name });
-  const configured = tables.lambdaResources.at(tenant, name);
+  if (stateStore.routeSets.named(host)) owners.push({ kind: 'route set', name });
+  if (stateStore.taskNamed(name, tenant)?.settings?.url) owners.push({ kind: 'function', name });
+  const configured = stateStore.lambdaResources.at(tenant, name);
   if (configured) owners.push(ownerOfUrl(configured));
   return owners;
 }
@@ -36,12 +36,12 @@ export const ownerOfUrl = (url: {
 
 /** @param allowed the claimant, and any owner that gives the name up in the same change */
 export function requireFreeHost(
-  tables: HostTables,
+  stateStore: HostState,
   host: QualifiedName,
   allowed: readonly HostOwner[],
   remedy: string,
 ): Answer<void> {
-  const other = ownersOf(tables, host).find(
+  const other = ownersOf(stateStore, host).find(
     (owner) => !allowed.some(({ kind, name }) => kind === owner.kind && name === owner.name),
   );
   if (other === undefined) return succeed(undefined);

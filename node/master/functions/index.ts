@@ -28,10 +28,10 @@ type Dependencies = Omit<
 > & { readonly domains: () => readonly DomainOffer[] };
 
 export function createFunctions(options: BuildServiceOptions, dependencies: Dependencies): Functions {
-  const { domains, board } = dependencies;
+  const { domains, statusCache } = dependencies;
   const nodes = (): readonly CapacityNotice[] => {
     const open = new Set(domains().flatMap(({ node, takesRuns }) => (takesRuns === false ? [] : [node])));
-    return [...open].flatMap((node) => board.get(node)?.notice ?? []);
+    return [...open].flatMap((node) => statusCache.get(node)?.notice ?? []);
   };
   const builds = new BuildService(options, dependencies);
   const platforms = new PlatformBuilds({ ...dependencies, nodes, builds });

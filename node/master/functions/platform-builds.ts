@@ -9,7 +9,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { platformOn, requirementOf } from '../../lib/interpreter-choice.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { BuildService } from './build-service.ts';
 
@@ -17,7 +17,7 @@ const PERIOD_MS = 5_000;
 const RETRY_AFTER_MS = 600_000;
 
 export interface PlatformBuildsDependencies {
-  readonly tables: Pick<Tables, 'tasks' | 'task' | 'taskNamed' | 'aliasesUsing' | 'activeRuns'>;
+  readonly stateStore: Pick<StateStore, 'tasks' | 'task' | 'taskNamed' | 'aliasesUsing' | 'activeRuns'>;
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly builds: Pick<BuildService, 'install'>;
@@ -62,7 +62,7 @@ export class PlatformBuilds {
 
   /** Why the run has to wait for a build; null if a node can run it now, or if waiting would not help. */
   holds({ taskId, purpose }: RunSpec): string | null {
-    const task = this.#deps.tables.task(taskId);
+    const task = this.#deps.stateStore.task(taskId);
     const dependencies = task?.deployment?.dependencies;
     if (task === undefined || !dependencies || purpose === 'build') return null;
     const platforms = platformsFor(task, dependencies.runtime, this.#deps.nodes());
@@ -80,13 +80,14 @@ export class PlatformBuilds {
   }
 
   #check(): void {
-    const { tables, clock, logger } = this.#deps;
+    const { stateStore, clock, logger } = this.#deps;
     for (const [key, atMs] of this.#retryAtMs) if (atMs <= clock.monotonicMs()) this.#retryAtMs.delete(key);
-    const tasks = tables.tasks().filter(({ deployment }) => deployment?.dependencies);
+    const tasks = stateStore.tasks().filter(({ deployment }) => deployment?.dependencies);
     if (tasks.length === 0) return;
-    const active = new Set(tables.activeRuns().map(({ spec }) => spec.taskId));
+    const active = new Set(stateStore.activeRuns().map(({ spec }) => spec.taskId));
     const current = tasks.filter(
-      (task) => tables.taskNamed(task.name, tenantOf(task)) === task || tables.aliasesUsing(task).length > 0,
+      (task) =>
+        stateStore.taskNamed(task.name, tenantOf(task)) === task || stateStore.aliasesUsing(task).length > 0,
     );
     for (const task of [...tasks.filter(({ id }) => active.has(id)), ...current]) {
       const dependencies = task.deployment?.dependencies;

@@ -10,12 +10,12 @@ import type { Clock } from '../../lib/ports.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type QualifiedName, resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
-import { type HostTables, requireFreeHost } from './host-names.ts';
+import { type HostState, requireFreeHost } from './host-names.ts';
 
 export type RouteSetRequest = Omit<RouteSet, 'updatedAtMs'>;
 
 export interface RouteServiceDependencies extends ClusterState {
-  readonly tables: ClusterState['tables'] & HostTables;
+  readonly stateStore: ClusterState['stateStore'] & HostState;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -41,26 +41,26 @@ export class RouteService {
   }
 
   async delete({ tenant, name }: QualifiedName): Promise<Answer<RouteSet>> {
-    const routeSet = this.#deps.tables.routeSets.named({ tenant, name });
+    const routeSet = this.#deps.stateStore.routeSets.named({ tenant, name });
     if (routeSet === undefined) return unknownName('route set', { tenant, name });
     const outcome = await this.#deps.propose({ type: 'routes-delete', tenant, name });
     return outcome.ok ? succeed(routeSet) : unavailable(outcome.error);
   }
 
   #check(wanted: RouteSetRequest): Answer<void> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { name, tenant } = wanted;
     const problem = routeSetProblem(wanted);
     if (problem !== null) return fail({ code: 'BAD_REQUEST', message: problem });
     const free = requireFreeHost(
-      tables,
+      stateStore,
       wanted,
       [{ kind: 'route set', name }],
       'choose another name for the routes',
     );
     if (!free.ok) return free;
     for (const route of wanted.routes) {
-      const task = resolveFunction(tables, { tenant, name: route.functionName });
+      const task = resolveFunction(stateStore, { tenant, name: route.functionName });
       if (!task.ok) return fail({ ...task.error, message: `${routeKeyOf(route)}: ${task.error.message}` });
       if (task.value.deployment?.handler) continue;
       const message = `${routeKeyOf(route)}: ${route.functionName} is a plain program, but a route needs a handler`;

@@ -9,9 +9,9 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../lib/mutex.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { definesOnlyHandler } from '../../runtimes/detect.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { parseVersion } from '../../state/task-versions.ts';
 import { isArchive, unpack } from '../../worker/archive.ts';
 import { splitCommand } from '../../worker/command.ts';
@@ -35,8 +35,8 @@ export interface TaskServiceOptions {
 }
 
 export interface TaskServiceDependencies {
-  readonly tables: Pick<
-    Tables,
+  readonly stateStore: Pick<
+    StateStore,
     | 'routeSets'
     | 'lambdaResources'
     | 'members'
@@ -52,7 +52,7 @@ export interface TaskServiceDependencies {
     | 'archive'
     | 'featureLevel'
   >;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly shelf: FileShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
@@ -83,9 +83,9 @@ export class TaskService {
    * name. One that has secrets is always new: who guesses a secret could else have it confirmed.
    */
   async create(upload: Upload): Promise<Answer<Task>> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { tenant = DEFAULT_TENANT } = upload;
-    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     const head: Uint8Array[] = [];
     const stored = await this.#deps.shelf.ingest(
       keepHead(upload.content, head),
@@ -136,7 +136,7 @@ export class TaskService {
       );
     const replicated = await this.#deps.replicate(stored.value.sha256);
     if (!replicated.ok) return replicated;
-    const source = await findProfileSource(tables, draft);
+    const source = await findProfileSource(stateStore, draft);
     const published = await this.#publish(draft, secrets);
     if (published.ok) await carryProfiles(this.#deps, source, published.value);
     return published;
@@ -144,8 +144,8 @@ export class TaskService {
 
   /** Checks the name and the settings of a future version. */
   validate({ name, tenant, settings, needs = {} }: TaskDraft): Answer<void> {
-    const { tables, board } = this.#deps;
-    const isAlias = (tables.taskNamed(name, tenant)?.name ?? name) !== name;
+    const { stateStore, statusCache } = this.#deps;
+    const isAlias = (stateStore.taskNamed(name, tenant)?.name ?? name) !== name;
     if (isAlias || parseVersion(name) !== null) {
       return fail({
         code: 'BAD_REQUEST',
@@ -157,7 +157,7 @@ export class TaskService {
     const host =
       settings.url &&
       requireFreeHost(
-        tables,
+        stateStore,
         { name, tenant: tenant ?? DEFAULT_TENANT },
         [{ kind: 'function', name }],
         'remove --url, or choose another --name',
@@ -169,7 +169,7 @@ export class TaskService {
       const supported = requireFeature(feature, this.#deps);
       if (!supported.ok) return supported;
     }
-    if (!settings.network || tables.members().some(({ id }) => board.get(id)?.notice.allowsNetwork))
+    if (!settings.network || stateStore.members().some(({ id }) => statusCache.get(id)?.notice.allowsNetwork))
       return succeed(undefined);
     return fail({
       code: 'CONFLICT',
@@ -179,11 +179,11 @@ export class TaskService {
 
   /** Makes an upload the newest version of its function. A quorum must already have its file. */
   async #publish({ maxRunning, ...draft }: TaskDraft, secrets: readonly Secret[]): Promise<Answer<Task>> {
-    const { tables } = this.#deps;
-    const newest = tables.taskNamed(draft.name, tenantOf(draft));
+    const { stateStore } = this.#deps;
+    const newest = stateStore.taskNamed(draft.name, tenantOf(draft));
     if (newest !== undefined && isSameVersion(newest, draft) && newest.secrets.length + secrets.length === 0)
       return this.#limited(newest, maxRunning);
-    const full = overQuota(tables, tenantOf(draft), () => ({ task: draft }));
+    const full = overQuota(stateStore, tenantOf(draft), () => ({ task: draft }));
     if (full !== null) return fail({ code: 'TOO_LARGE', message: full });
     const id = this.#deps.random.id();
     const sealed = await this.#deps.vault.seal(`task ${id}`, secrets);

@@ -35,11 +35,11 @@ export class Autoscaler {
   }
 
   start(): readonly Cancel[] {
-    const { tables, demands, clock } = this.#deps;
+    const { stateStore, demands, clock } = this.#deps;
     return [
       clock.every(REVIEW_MS, () => this.#review()),
       demands.beforeRuns(() => this.#grow((scaler) => scaler.overtakesRuns)),
-      tables.onApplied(({ type }) => {
+      stateStore.onApplied(({ type }) => {
         if (changesFunctions(type)) this.#withMinimum = null;
       }),
     ];
@@ -63,7 +63,7 @@ export class Autoscaler {
 
   /** Undefined unless the task exists and has a handler. */
   scalerOf(taskId: string): FunctionScaler | undefined {
-    const task = this.#deps.tables.task(taskId);
+    const task = this.#deps.stateStore.task(taskId);
     if (!task?.deployment?.handler) return undefined;
     const known = this.#scalers.get(taskId);
     // A staged version that goes live comes under the limits of its function.
@@ -74,8 +74,8 @@ export class Autoscaler {
   }
 
   updateNodes(): void {
-    const { tables, domains, clock } = this.#deps;
-    this.#nodes.update(domains(), tables.instances.all(), clock.monotonicMs());
+    const { stateStore, domains, clock } = this.#deps;
+    this.#nodes.update(domains(), stateStore.instances.all(), clock.monotonicMs());
   }
 
   /** Offers free capacity to the functions that come before the queued runs, then to the runs, then to the others. */
@@ -87,7 +87,7 @@ export class Autoscaler {
   }
 
   #isShort(scaler: FunctionScaler): boolean {
-    if (this.#deps.tables.task(scaler.task.id) !== undefined && scaler.budget.isShort) return true;
+    if (this.#deps.stateStore.task(scaler.task.id) !== undefined && scaler.budget.isShort) return true;
     scaler.shortage = null;
     this.#short.delete(scaler);
     return false;
@@ -108,25 +108,25 @@ export class Autoscaler {
   }
 
   #review(): void {
-    const { tables, ledger, clock } = this.#deps;
+    const { stateStore, ledger, clock } = this.#deps;
     this.#loads.expire(clock.monotonicMs());
-    this.#withMinimum ??= tables
+    this.#withMinimum ??= stateStore
       .tasks()
       .flatMap(({ id, settings }) => (settings?.scaling?.minInstances ? id : []));
     for (const taskId of this.#withMinimum) this.scalerOf(taskId);
     for (const taskId of this.#ended) if (ledger.ofTask(taskId).length === 0) this.#ended.delete(taskId);
-    const instances = tables.instances.all();
+    const instances = stateStore.instances.all();
     if (instances.length === 0 && this.#scalers.size === 0) return;
     this.updateNodes();
     for (const orphan of instances.filter(({ spec }) => this.scalerOf(spec.taskId) === undefined)) {
       // A node ends the calls of a deleted function as soon as its records are gone.
-      const isEnded = this.#ended.has(orphan.spec.taskId) || !isTenant(tables, tenantOf(orphan.spec));
+      const isEnded = this.#ended.has(orphan.spec.taskId) || !isTenant(stateStore, tenantOf(orphan.spec));
       if (isEnded || isLost(this.#nodes.of(orphan.assignment.node))) void ledger.remove(orphan);
       else if (orphan.state !== 'draining') void ledger.update(orphan, { state: 'draining' });
     }
     const waiting = [...this.#short].filter(({ shortage }) => shortage?.kind === 'busy');
     for (const [taskId, scaler] of this.#scalers)
-      if (tables.task(taskId) === undefined || !scaler.review(this.#contention(scaler, waiting)))
+      if (stateStore.task(taskId) === undefined || !scaler.review(this.#contention(scaler, waiting)))
         this.#scalers.delete(taskId);
     this.reconsider(this.#scalers.values());
   }

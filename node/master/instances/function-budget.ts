@@ -8,7 +8,7 @@ import { type Policy, policyOf } from '../../invoke/policy.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { waysOn } from '../../scheduler/capacity/offers.ts';
 import type { Placement } from '../../state/lent-ways.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { sumProcesses } from '../../worker/functions/budget.ts';
 import type { Demands } from '../runs/demands.ts';
 import { budgetFor, type Need } from './block-placement.ts';
@@ -28,7 +28,7 @@ interface Unfit {
 }
 
 export interface FunctionScalerDependencies extends CandidatesDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly ledger: InstanceLedger;
   readonly nodes: NodeConditions;
   readonly demands: Demands;
@@ -64,7 +64,7 @@ export class FunctionBudget {
   }
 
   get policy(): Policy {
-    return policyOf(this.#deps.tables, this.task);
+    return policyOf(this.#deps.stateStore, this.task);
   }
 
   /** The processes of its active blocks on responsive nodes. */
@@ -99,7 +99,7 @@ export class FunctionBudget {
   }
 
   need(): Need {
-    const { tables, loads } = this.#deps;
+    const { stateStore, loads } = this.#deps;
     const { concurrency, maxInstances, isLimited, isReserved } = this.policy;
     return {
       processes: Math.min(maxInstances, Math.ceil(loads.of(this.task.id).concurrency / concurrency)),
@@ -107,7 +107,7 @@ export class FunctionBudget {
       room:
         maxInstances -
         sumProcesses(this.#deps.ledger.ofTask(this.task.id).filter((each) => !this.#isLeaving(each))),
-      isExact: isLimited || isReserved || !supports(tables.featureLevel, 'budgets'),
+      isExact: isLimited || isReserved || !supports(stateStore.featureLevel, 'budgets'),
     };
   }
 

@@ -113,13 +113,13 @@ export class FunctionScaler {
 
   /** Scales down, and maintains the minimum. Returns false once the function needs no further review. */
   review(contention: Contention): boolean {
-    const { tables, ledger, nodes, guarantees, clock } = this.#deps;
+    const { stateStore, ledger, nodes, guarantees, clock } = this.#deps;
     const { id: taskId, name } = this.task;
     const { policy } = this.budget;
     const nowMs = clock.monotonicMs();
     this.budget.expire(nowMs);
-    const isNewest = tables.taskNamed(name, tenantOf(this.task))?.id === taskId;
-    const isCurrent = isNewest || tables.aliasesUsing(this.task).length > 0;
+    const isNewest = stateStore.taskNamed(name, tenantOf(this.task))?.id === taskId;
+    const isCurrent = isNewest || stateStore.aliasesUsing(this.task).length > 0;
     const minimum = isCurrent ? Math.min(policy.minInstances, nodes.mostIdle) : 0;
     const retained = new Set(this.budget.usable().filter(isPreloaded).slice(0, minimum));
     const used = this.budget.used();
@@ -173,7 +173,7 @@ export class FunctionScaler {
   }
 
   #growUnreserved({ isLimited }: Policy): boolean {
-    const { tables, ledger, demands } = this.#deps;
+    const { stateStore, ledger, demands } = this.#deps;
     const need = this.budget.need();
     if (isLimited && demands.limitReached(this.budget.typicalCall()) !== null) return false;
     const [idle] = this.budget.active < budgetFor(need) ? this.budget.idle() : [];
@@ -184,7 +184,7 @@ export class FunctionScaler {
     const block = nextBlock(need, this.budget.places(this.budget.activeBlocks()));
     if (block === null || (isLimited && this.budget.active >= need.processes)) return false;
     if (block.size > 0) {
-      const size = supports(tables.featureLevel, 'budgets') && { processes: block.size };
+      const size = supports(stateStore.featureLevel, 'budgets') && { processes: block.size };
       void ledger.create({ ...this.budget.blockOn(block.candidate), state: 'active', ...size });
       return true;
     }

@@ -6,8 +6,8 @@ import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { RunTime } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize } from '../functions/input-size.ts';
 import type { Propose } from '../propose.ts';
 
@@ -18,8 +18,8 @@ const SIZES_PER_TASK = 4;
 const COLLECTED_SIZES = 32;
 
 export interface CallEvidenceDependencies {
-  readonly tables: Pick<Tables, 'featureLevel' | 'profiles'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'profiles'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -40,10 +40,10 @@ export class CallEvidence {
    * @param isSerial whether one process computes at a time, so that a call has the function's ways to itself
    */
   add(from: NodeId, { taskId, domain, samples }: FunctionUse, isSerial: boolean): void {
-    const { tables, board, clock } = this.#deps;
-    if (samples.length === 0 || !supports(tables.featureLevel, 'callGuarantees')) return;
-    const profiles = tables.profiles(taskId);
-    const notice = board.get(from)?.notice;
+    const { stateStore, statusCache, clock } = this.#deps;
+    if (samples.length === 0 || !supports(stateStore.featureLevel, 'callGuarantees')) return;
+    const profiles = stateStore.profiles(taskId);
+    const notice = statusCache.get(from)?.notice;
     const cache = notice?.domains.find(({ id }) => id === domain);
     if (profiles.length === 0 || notice === undefined || cache === undefined) return;
     const llc = { ways: cache.ways, wayBytes: cache.wayBytes, cpuModel: notice.cpuModel };
@@ -78,7 +78,7 @@ export class CallEvidence {
         .slice(0, SIZES_PER_TASK);
       // A quiet function takes several batches to collect enough.
       const isCollecting = frequent.length === 0 && sizes.size < COLLECTED_SIZES;
-      if (!isCollecting || this.#deps.tables.profiles(taskId).length === 0) this.#times.delete(taskId);
+      if (!isCollecting || this.#deps.stateStore.profiles(taskId).length === 0) this.#times.delete(taskId);
       series.push(...frequent.map(([inputSize, times]) => ({ taskId, inputSize, times })));
     }
     if (series.length > 0) void propose({ type: 'call-times', series });

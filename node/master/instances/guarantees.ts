@@ -16,7 +16,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Logger, Random } from '../../lib/ports.ts';
 import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize } from '../functions/input-size.ts';
 import type { Demands } from '../runs/demands.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
@@ -36,7 +36,7 @@ export const SHRINK_AFTER_MS = 5_000;
 const STALE_MS = 2_000;
 
 export interface GuaranteesDependencies extends CallEvidenceDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly ledger: Pick<InstanceLedger, 'ofTask' | 'create' | 'update' | 'isChanging'>;
   readonly demands: Pick<Demands, 'isOverQuota'>;
   readonly domains: () => readonly DomainOffer[];
@@ -118,8 +118,8 @@ export class Guarantees {
   }
 
   #learn(plan: GuaranteePlan, use: FunctionUse): void {
-    const { tables, clock } = this.#deps;
-    const profiles = tables.profiles(use.taskId);
+    const { stateStore, clock } = this.#deps;
+    const profiles = stateStore.profiles(use.taskId);
     const samples = use.samples.map((each) => ({
       ...each,
       inputSize: predictedSize(profiles, each.inputSize),
@@ -204,15 +204,15 @@ export class Guarantees {
   }
 
   #targetOf({ settings }: Task): number | null {
-    return supports(this.#deps.tables.featureLevel, 'callGuarantees')
+    return supports(this.#deps.stateStore.featureLevel, 'callGuarantees')
       ? (settings?.maxSlowdown ?? null)
       : null;
   }
 
   /** For the largest recent input size, else the largest benchmarked one. Null without a curve that meets the target. */
   #forecast(task: Task, spec: RunSpec, domain: DomainOffer): Forecast | null {
-    const { tables, planner, clock } = this.#deps;
-    const profiles = tables.profiles(task.id);
+    const { stateStore, planner, clock } = this.#deps;
+    const profiles = stateStore.profiles(task.id);
     const sampled =
       this.#sizes.get(task.id)?.at(clock.monotonicMs()) ?? (spec.sizeGuess ? null : spec.inputSize);
     const inputSize =

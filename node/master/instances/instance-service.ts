@@ -28,7 +28,7 @@ const STALE: ControlResponse = {
 
 export interface InstanceServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger' | 'guarantees'>,
-    Omit<GuaranteesDependencies, 'ledger' | 'demands' | 'clock' | 'random' | 'tables' | 'logger'>,
+    Omit<GuaranteesDependencies, 'ledger' | 'demands' | 'clock' | 'random' | 'stateStore' | 'logger'>,
     LedgerDependencies {
   readonly dispatcher: Pick<Dispatcher, 'orderFor'>;
   /** Takes what nodes have measured, for the placement of runs. */
@@ -82,17 +82,17 @@ export class InstanceService {
     from: NodeId,
     request: Extract<ControlRequest, { type: `instance-${string}` }>,
   ): Promise<ControlResponse> {
-    const { tables } = this.#deps;
-    if (!supports(tables.featureLevel, 'instances')) return STALE;
+    const { stateStore } = this.#deps;
+    if (!supports(stateStore.featureLevel, 'instances')) return STALE;
     if (request.type === 'instance-load') {
-      for (const each of request.usage) if (isTenant(tables, each.tenant)) this.#usage.add(each);
+      for (const each of request.usage) if (isTenant(stateStore, each.tenant)) this.#usage.add(each);
       if (request.uses !== undefined) {
         this.#deps.onUses(from, request.uses);
         this.#guarantees.observe(from, request.uses);
       }
       return { type: 'instance-load', shortages: this.#autoscaler.report(from, request) };
     }
-    const instance = tables.instances.get(request.id);
+    const instance = stateStore.instances.get(request.id);
     if (instance?.generation !== request.generation || instance.assignment.node !== from) return STALE;
     if (request.type === 'instance-order') return this.#order(instance);
     const isDone =
@@ -103,11 +103,11 @@ export class InstanceService {
   }
 
   #order(instance: Instance): ControlResponse {
-    const { tables, dispatcher } = this.#deps;
+    const { stateStore, dispatcher } = this.#deps;
     const { spec, assignment } = instance;
     // An older node allocates exactly what the record says.
     const typical =
-      supports(tables.featureLevel, 'budgets') &&
+      supports(stateStore.featureLevel, 'budgets') &&
       this.#autoscaler.scalerOf(spec.taskId)?.budget.typicalCall();
     const order = dispatcher.orderFor(typical ? { ...typical, id: spec.id } : spec, assignment);
     if (order.ok) return { type: 'instance-order', dispatch: order.value };
@@ -135,14 +135,14 @@ export class InstanceService {
   }
 
   #commitUsage(): void {
-    const { tables, propose, clock } = this.#deps;
-    const hasBudgets = supports(tables.featureLevel, 'budgets');
+    const { stateStore, propose, clock } = this.#deps;
+    const hasBudgets = supports(stateStore.featureLevel, 'budgets');
     const usage = this.#usage
       .take()
-      .filter(({ tenant }) => isTenant(tables, tenant))
+      .filter(({ tenant }) => isTenant(stateStore, tenant))
       .map(({ wayMs = 0, ...used }) => (hasBudgets ? { ...used, wayMs } : used));
-    if (tables.tenants.isEmpty && !supports(tables.featureLevel, 'defaultUsage')) return;
-    if (usage.length > 0 || tables.instances.all().some(({ isAllocated }) => isAllocated))
+    if (stateStore.tenants.isEmpty && !supports(stateStore.featureLevel, 'defaultUsage')) return;
+    if (usage.length > 0 || stateStore.instances.all().some(({ isAllocated }) => isAllocated))
       void propose({ type: 'call-usage', usage, atMs: clock.nowMs() });
   }
 }

@@ -5,12 +5,12 @@ import { policyOf } from '../../invoke/policy.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
 import { Tally } from '../../scheduler/capacity/tally.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { Demands } from '../runs/demands.ts';
 
 export interface LedgerDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly demands: Demands;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -27,22 +27,23 @@ export class InstanceLedger {
   }
 
   start(): Cancel {
-    const { tables, demands } = this.#deps;
+    const { stateStore, demands } = this.#deps;
     const recount = (): void => {
-      for (const { spec } of tables.instances.all()) if (!this.#proposed.has(spec.id)) this.#settle(spec.id);
+      for (const { spec } of stateStore.instances.all())
+        if (!this.#proposed.has(spec.id)) this.#settle(spec.id);
     };
     recount();
-    return tables.onApplied((command) => {
+    return stateStore.onApplied((command) => {
       if (command.type === 'instance-put') this.#settle(command.instance.spec.id);
       if (command.type === 'instance-remove') this.#settle(command.id);
       if (command.type.startsWith('tenant-') || command.type === 'task-limit') recount();
       if (command.type !== 'call-usage') return;
-      for (const { spec, isAllocated } of tables.instances.all()) if (isAllocated) demands.charged(spec);
+      for (const { spec, isAllocated } of stateStore.instances.all()) if (isAllocated) demands.charged(spec);
     });
   }
 
   ofTask(taskId: string): readonly Instance[] {
-    const committed = this.#deps.tables.instances
+    const committed = this.#deps.stateStore.instances
       .ofTask(taskId)
       .map((each) => this.#proposed.get(each.spec.id) ?? each);
     return [
@@ -58,7 +59,7 @@ export class InstanceLedger {
 
   /** The blocks that their nodes have been asked to return, and that count against limits until they have. */
   returning(): readonly Instance[] {
-    return this.#deps.tables.instances
+    return this.#deps.stateStore.instances
       .all()
       .map((each) => this.#proposed.get(each.spec.id) ?? each)
       .filter(({ state }) => state === 'releasing' || state === 'draining');
@@ -103,21 +104,21 @@ export class InstanceLedger {
   }
 
   #settle(id: string): void {
-    const { tables, demands } = this.#deps;
+    const { stateStore, demands } = this.#deps;
     this.#proposed.delete(id);
-    const record = tables.instances.get(id);
+    const record = stateStore.instances.get(id);
     this.#blocks.release(id);
     if (record === undefined) demands.unreserve(id);
     else this.#count(record, 'committed');
   }
 
   #count(record: Instance, state: 'pending' | 'committed'): void {
-    const { tables, demands } = this.#deps;
+    const { stateStore, demands } = this.#deps;
     const { spec, assignment } = record;
-    const task = tables.task(spec.taskId);
+    const task = stateStore.task(spec.taskId);
     this.#blocks.hold(spec.id, keyOf(assignment), isGuarantee(record) ? 0 : 1);
     if (record.isAllocated) demands.reserve(spec, assignment, state, processesOf(record));
-    else if (record.state !== 'idle' && task !== undefined && policyOf(tables, task).isLimited)
+    else if (record.state !== 'idle' && task !== undefined && policyOf(stateStore, task).isLimited)
       demands.reserveProcesses(spec, assignment, processesOf(record));
     else demands.unreserve(spec.id);
   }

@@ -5,12 +5,12 @@ import { isUnpublished, type LambdaResource } from '../../../protocols/schema/la
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { QualifiedName } from '../names.ts';
 
 export const LATEST = '$LATEST';
 
-export type FunctionTables = Pick<Tables, 'versionsOf' | 'aliases' | 'lambdaResources'>;
+export type FunctionState = Pick<StateStore, 'versionsOf' | 'aliases' | 'lambdaResources'>;
 export type Version = Task & { readonly version: number };
 
 export interface Target extends QualifiedName {
@@ -34,12 +34,12 @@ export interface NamedFailure extends ApiFailure {
 
 export const isVersionNumber = (qualifier: string): boolean => /^\d+$/.test(qualifier);
 
-export function find(tables: FunctionTables, { tenant, name, qualifier }: Target): Answer<Found> {
-  const versions = tables.versionsOf(name, tenant);
+export function find(stateStore: FunctionState, { tenant, name, qualifier }: Target): Answer<Found> {
+  const versions = stateStore.versionsOf(name, tenant);
   const latest = versions.at(-1);
   if (latest === undefined) return notFound(`there is no function ${name} in tenant ${tenant}`);
   const isAlias = qualifier !== null && qualifier !== LATEST && !isVersionNumber(qualifier);
-  const alias = isAlias ? tables.aliases.get({ tenant, functionName: name, name: qualifier }) : null;
+  const alias = isAlias ? stateStore.aliases.get({ tenant, functionName: name, name: qualifier }) : null;
   if (alias === undefined) return notFound(`${name} has no alias ${qualifier}`);
   const isLatest = alias ? alias.taskId === null : (qualifier ?? LATEST) === LATEST;
   const task = isLatest
@@ -50,13 +50,13 @@ export function find(tables: FunctionTables, { tenant, name, qualifier }: Target
   if (task === undefined) return notFound(`${name} has no published version ${qualifier}`);
   if (!task.deployment?.handler)
     return fail({ code: 'CONFLICT', message: `${name} is a plain program; manage it with "fsched task"` });
-  const resource = tables.lambdaResources.get({ tenant, functionName: name, alias: alias?.name ?? null });
+  const resource = stateStore.lambdaResources.get({ tenant, functionName: name, alias: alias?.name ?? null });
   return succeed({ task, isLatest, alias, resource });
 }
 
 /** $LATEST, then the published versions in ascending order. */
-export function versionsOf(tables: FunctionTables, latest: Found): readonly Found[] {
-  const published = tables
+export function versionsOf(stateStore: FunctionState, latest: Found): readonly Found[] {
+  const published = stateStore
     .versionsOf(latest.task.name, tenantOf(latest.task))
     .filter((task) => !isUnpublished(task) && task.deployment?.handler);
   return [latest, ...published.map((task) => ({ ...latest, task, isLatest: false }))];
@@ -71,11 +71,11 @@ export function revisionOf({ task, isLatest, alias, resource }: Found): string {
 
 /** Like `find`, but the target must still have the revision id, if one is given. */
 export function findAt(
-  tables: FunctionTables,
+  stateStore: FunctionState,
   target: Target,
   revisionId: string | undefined,
 ): Answer<Found> {
-  const found = find(tables, target);
+  const found = find(stateStore, target);
   if (!found.ok || revisionId === undefined || revisionId === revisionOf(found.value)) return found;
   return fail(staleRevision(target.name));
 }

@@ -30,7 +30,9 @@ import {
 import type { ResourceChange } from './resources.ts';
 import { VersionWriter, type VersionWriterDependencies } from './version-writer.ts';
 
-export interface LambdaServiceDependencies extends VersionWriterDependencies, Pick<ClusterState, 'board'> {
+export interface LambdaServiceDependencies
+  extends VersionWriterDependencies,
+    Pick<ClusterState, 'statusCache'> {
   readonly aliases: Pick<AliasService, 'put' | 'delete'>;
   readonly tasks: Pick<TaskService, 'limit'>;
   readonly clock: Clock;
@@ -56,12 +58,14 @@ export class LambdaService {
   }
 
   find(target: Target): Answer<Found> {
-    return find(this.#deps.tables, target);
+    return find(this.#deps.stateStore, target);
   }
 
   /** $LATEST of each function of the tenant that has a handler. */
   list(tenant: string): readonly Found[] {
-    const names = this.#deps.tables.tasks().flatMap((task) => (tenantOf(task) === tenant ? task.name : []));
+    const names = this.#deps.stateStore
+      .tasks()
+      .flatMap((task) => (tenantOf(task) === tenant ? task.name : []));
     return [...new Set(names)].flatMap((name) => {
       const found = this.find({ tenant, name, qualifier: null });
       return found.ok ? found.value : [];
@@ -69,15 +73,15 @@ export class LambdaService {
   }
 
   versionsOf(latest: Found): readonly Found[] {
-    return versionsOf(this.#deps.tables, latest);
+    return versionsOf(this.#deps.stateStore, latest);
   }
 
   aliasesOf(target: Target): Answer<readonly AliasView[]> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const found = this.find(target);
     if (!found.ok) return found;
     return succeed(
-      tables.aliases.ofFunction(target.name, target.tenant).map((alias) => viewAlias(tables, alias)),
+      stateStore.aliases.ofFunction(target.name, target.tenant).map((alias) => viewAlias(stateStore, alias)),
     );
   }
 
@@ -95,7 +99,7 @@ export class LambdaService {
       const found = this.find(target);
       if (!found.ok) return found;
       if (target.qualifier !== null) return this.#versions.deleteVersion(found.value.task);
-      for (const alias of this.#deps.tables.aliases.ofFunction(target.name, target.tenant)) {
+      for (const alias of this.#deps.stateStore.aliases.ofFunction(target.name, target.tenant)) {
         const deleted = await this.#deleteAlias(target, alias.name);
         if (!deleted.ok) return deleted;
       }
@@ -111,7 +115,7 @@ export class LambdaService {
   }
 
   putAlias(target: Target, name: string, change: AliasChange): Promise<Answer<AliasView>> {
-    const { tables, aliases } = this.#deps;
+    const { stateStore, aliases } = this.#deps;
     const key = { tenant: target.tenant, functionName: target.name, name };
     return this.#change(target, async () => {
       // Only published versions can be named by number.
@@ -125,7 +129,7 @@ export class LambdaService {
         !put.ok &&
         put.error.code === 'CONFLICT' &&
         typeof change.ifRevision === 'string' &&
-        change.ifRevision !== tables.aliases.get(key)?.revision;
+        change.ifRevision !== stateStore.aliases.get(key)?.revision;
       return isStale ? fail(staleRevision(`${target.name}:${name}`)) : put;
     });
   }
@@ -136,9 +140,9 @@ export class LambdaService {
   }
 
   changeResource(target: Target, change: ResourceChange, revisionId?: string): Promise<Answer<Found>> {
-    const { tables, propose, clock, random } = this.#deps;
+    const { stateStore, propose, clock, random } = this.#deps;
     return this.#change(target, async () => {
-      const found = findAt(tables, target, revisionId);
+      const found = findAt(stateStore, target, revisionId);
       if (!found.ok) return found;
       const isTaken = (label: string): boolean => this.#isTaken(label, found.value.resource);
       const resource = change(found.value, { nowMs: clock.nowMs(), isTaken });
@@ -157,11 +161,11 @@ export class LambdaService {
   }
 
   #isTaken(label: string, resource: ResourceKey): boolean {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { tenant, functionName } = resource;
     // Another function keeps its name free for a URL of its own.
-    if (label !== functionName && tables.taskNamed(label, tenant)) return true;
-    return !requireFreeHost(tables, { tenant, name: label }, [ownerOfUrl(resource)], '').ok;
+    if (label !== functionName && stateStore.taskNamed(label, tenant)) return true;
+    return !requireFreeHost(stateStore, { tenant, name: label }, [ownerOfUrl(resource)], '').ok;
   }
 
   async #deleteAlias({ tenant, name: functionName }: Target, name: string): Promise<Answer<unknown>> {

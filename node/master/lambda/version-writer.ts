@@ -4,7 +4,7 @@ import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -44,7 +44,7 @@ interface Publication {
 }
 
 export interface VersionWriterDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly files: Pick<FileService, 'upload'>;
   readonly deploys: Pick<DeployService, 'deploy' | 'secretsOf'>;
   /** With `force`, its unfinished runs are cancelled. */
@@ -75,10 +75,10 @@ export class VersionWriter {
   }
 
   async create(target: Target, change: VersionChange): Promise<Answer<Found>> {
-    const { tables, files, deploys } = this.#deps;
+    const { stateStore, files, deploys } = this.#deps;
     const { tenant, name } = target;
     const { configuration, code, publish = false } = change;
-    if (tables.taskNamed(name, tenant))
+    if (stateStore.taskNamed(name, tenant))
       return conflict(`the function ${name} already exists; update it instead`);
     const file = code && (await files.upload(tenant, code));
     if (file?.ok === false) return file;
@@ -95,7 +95,7 @@ export class VersionWriter {
   }
 
   async update(target: Target, change: VersionChange, options: UpdateOptions): Promise<Answer<Found>> {
-    const found = findAt(this.#deps.tables, target, options.revisionId);
+    const found = findAt(this.#deps.stateStore, target, options.revisionId);
     if (!found.ok || options.isDryRun) return found;
     const { task } = found.value;
     const current = this.configurationOf(task);
@@ -116,7 +116,7 @@ export class VersionWriter {
 
   /** Returns the existing version if $LATEST has not changed since it was published. */
   async publish(target: Target, { sha256, description, revisionId }: Publication): Promise<Answer<Found>> {
-    const found = findAt(this.#deps.tables, target, revisionId);
+    const found = findAt(this.#deps.stateStore, target, revisionId);
     if (!found.ok) return found;
     const { task } = found.value;
     if (sha256 !== undefined && sha256 !== task.sha256)
@@ -130,14 +130,14 @@ export class VersionWriter {
   }
 
   async deleteVersion(task: Version): Promise<Answer<unknown>> {
-    const { tables, deleteTask } = this.#deps;
-    const user = tables.aliases
+    const { stateStore, deleteTask } = this.#deps;
+    const user = stateStore.aliases
       .ofFunction(task.name, tenantOf(task))
       .find(({ taskId, canary }) => taskId === task.id || canary?.taskId === task.id);
     if (user)
       return conflict(`the alias ${user.name} points to version ${task.version}; move or delete it first`);
     // $LATEST outlives the version that was published from it. The copy also keeps the number from being used again.
-    if (tables.taskNamed(task.name, tenantOf(task))?.id === task.id) {
+    if (stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id) {
       const copied = await this.#write(task, { configuration: {} }, task.sha256);
       if (!copied.ok) return copied;
     }
@@ -146,11 +146,11 @@ export class VersionWriter {
 
   /** The newest version goes last, so that the name never falls back to older code, and a retry finds the function. */
   async deleteAll({ tenant, name }: Target): Promise<Answer<unknown>> {
-    const { tables, deleteTask } = this.#deps;
-    const superseded = tables
+    const { stateStore, deleteTask } = this.#deps;
+    const superseded = stateStore
       .tasks()
       .filter((task) => isSuperseded(task) && task.name === name && tenantOf(task) === tenant);
-    for (const { id } of [...superseded, ...tables.versionsOf(name, tenant)]) {
+    for (const { id } of [...superseded, ...stateStore.versionsOf(name, tenant)]) {
       const deleted = await deleteTask(id, true);
       if (!deleted.ok && deleted.error.code !== 'NOT_FOUND') return deleted;
     }
@@ -201,16 +201,16 @@ export class VersionWriter {
 
   /** @param published null: $LATEST */
   #found(target: Target, published: Task | null): Answer<Found> {
-    const { tables } = this.#deps;
-    const version = tables.versionsOf(target.name, target.tenant).find(({ id }) => id === published?.id);
+    const { stateStore } = this.#deps;
+    const version = stateStore.versionsOf(target.name, target.tenant).find(({ id }) => id === published?.id);
     if (published !== null && version === undefined) return conflict(`${target.name} was deleted meanwhile`);
-    return find(tables, { ...target, qualifier: version ? String(version.version) : null });
+    return find(stateStore, { ...target, qualifier: version ? String(version.version) : null });
   }
 
   /** Deletes superseded versions. Those with unfinished runs stay until a later sweep. */
   async #sweep(): Promise<void> {
-    const { tables, deleteTask } = this.#deps;
-    for (const { id } of tables.tasks().filter(isSuperseded))
-      if (!tables.activeRuns().some(({ spec }) => spec.taskId === id)) await deleteTask(id, false);
+    const { stateStore, deleteTask } = this.#deps;
+    for (const { id } of stateStore.tasks().filter(isSuperseded))
+      if (!stateStore.activeRuns().some(({ spec }) => spec.taskId === id)) await deleteTask(id, false);
   }
 }

@@ -55,15 +55,15 @@ export class BackgroundProfiler {
   }
 
   start(): void {
-    const { tables, board, clock, cancel } = this.#deps;
+    const { stateStore, statusCache, clock, cancel } = this.#deps;
     for (const { spec } of this.#runs()) void cancel(spec.id);
     if (this.#options.backgroundProfiling === 'off') return;
     this.#stops = [
       clock.every(CHECK_PERIOD_MS, () => this.#check()),
-      tables.onApplied(() => {
-        if (tables.queueLength > 0) this.#current?.abort();
+      stateStore.onApplied(() => {
+        if (stateStore.queueLength > 0) this.#current?.abort();
       }),
-      board.onHeard(() => {
+      statusCache.onHeard(() => {
         if (this.#current && this.#isInTheWay()) this.#current.abort();
       }),
     ];
@@ -76,7 +76,7 @@ export class BackgroundProfiler {
 
   /** Those of any master that aren't over. */
   #runs(): readonly Run[] {
-    return this.#deps.tables
+    return this.#deps.stateStore
       .activeRuns()
       .filter(({ spec }) => spec.purpose === 'benchmark' && spec.idempotencyKey?.startsWith(KEY));
   }
@@ -89,17 +89,18 @@ export class BackgroundProfiler {
 
   /** Where it could be measured at once. */
   #freeDomains(): readonly DomainOffer[] {
-    const { domains, board } = this.#deps;
+    const { domains, statusCache } = this.#deps;
     return domains().filter(
-      (domain) => board.get(domain.node)?.notice.profilers.includes('cachegrind') && isFit(domain, ONE_WAY),
+      (domain) =>
+        statusCache.get(domain.node)?.notice.profilers.includes('cachegrind') && isFit(domain, ONE_WAY),
     );
   }
 
   #check(): void {
-    const { tables } = this.#deps;
-    if (this.#current || tables.queueLength > 0 || this.#freeDomains().length === 0) return;
-    const next = nextToProfile(tables.runs(), {
-      profiles: (taskId) => tables.profiles(taskId),
+    const { stateStore } = this.#deps;
+    if (this.#current || stateStore.queueLength > 0 || this.#freeDomains().length === 0) return;
+    const next = nextToProfile(stateStore.runs(), {
+      profiles: (taskId) => stateStore.profiles(taskId),
       hasFailed: (run) => this.#failures.has(nameOf(run)),
     });
     if (next) void this.#profile(next);

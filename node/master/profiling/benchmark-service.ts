@@ -19,11 +19,11 @@ import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../
 import type { Clock } from '../../lib/ports.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { canRun } from '../../scheduler/filters/platform.ts';
 import { programOf } from '../../scheduler/filters/runtime.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/benchmark-sizes.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
@@ -51,8 +51,8 @@ export interface BenchmarkServiceOptions {
 }
 
 export interface BenchmarkServiceDependencies {
-  readonly tables: Tables;
-  readonly board: CapacityBoard;
+  readonly stateStore: StateStore;
+  readonly statusCache: NodeStatusCache;
   readonly domains: () => readonly DomainOffer[];
   readonly runs: Pick<RunService, 'measure'>;
   /** Resolves with the run once it is over. */
@@ -106,16 +106,16 @@ export class BenchmarkService {
 
   /** An abort of `signal` cancels the run that is under way. Only a whole curve becomes a profile. */
   async benchmark(asked: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
-    const { tables, board } = this.#deps;
-    const task = taskOf(tables, asked);
+    const { stateStore, statusCache } = this.#deps;
+    const task = taskOf(stateStore, asked);
     if (!task) return unknownTask(asked.taskId);
     const sized = sizeBenchmark(this.#deps, task, asked);
     if (!sized.ok) return sized;
     const request = sized.value;
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
-      (board.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
-    const hasHierarchy = supports(tables.featureLevel, 'cacheHierarchy');
+      (statusCache.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
+    const hasHierarchy = supports(stateStore.featureLevel, 'cacheHierarchy');
     const warmCalls = hasHierarchy && task.deployment?.handler != null;
     for (;;) {
       const domains = this.#domains(request);
@@ -143,18 +143,20 @@ export class BenchmarkService {
   }
 
   #hierarchyOf({ node, domain }: DomainOffer): Hierarchy {
-    return hierarchyOf(this.#deps.board.get(node)?.notice.domains.find(({ id }) => id === domain) ?? {});
+    return hierarchyOf(
+      this.#deps.statusCache.get(node)?.notice.domains.find(({ id }) => id === domain) ?? {},
+    );
   }
 
   /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
   #domains(request: SizedBenchmark): readonly DomainOffer[] {
-    const { domains, board, tables } = this.#deps;
-    const task = tables.task(request.taskId) ?? {};
+    const { domains, statusCache, stateStore } = this.#deps;
+    const task = stateStore.task(request.taskId) ?? {};
     const all = domains();
     const open = all.filter(({ takesRuns }) => takesRuns !== false);
-    const fit = open.filter(({ node }) => canRun(task, board.get(node)?.notice ?? {}));
+    const fit = open.filter(({ node }) => canRun(task, statusCache.get(node)?.notice ?? {}));
     const able = fit.filter(
-      ({ node }) => !board.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
+      ({ node }) => !statusCache.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
     );
     return [able, fit, open].find(({ length }) => length > 0) ?? all;
   }
@@ -193,7 +195,7 @@ export class BenchmarkService {
   async #calibrate({ note: _, ...simulated }: Course): Promise<void> {
     const { request, domain } = simulated;
     const course = { ...simulated, profiler: 'resctrl', note: TWO_RUNS } as const;
-    const isHeld = this.#deps.board.get(domain.node)?.notice.profilers.includes('resctrl') === true;
+    const isHeld = this.#deps.statusCache.get(domain.node)?.notice.profilers.includes('resctrl') === true;
     const isFree = this.#deps
       .domains()
       .some(
@@ -215,7 +217,7 @@ export class BenchmarkService {
   /** The same at half the input size, by one execution; null: that is not to be measured. */
   #halved(course: Course): Course | null {
     const { request } = course;
-    const task = this.#deps.tables.task(request.taskId);
+    const task = this.#deps.stateStore.task(request.taskId);
     const halved = task && halveRequest(task, request);
     if (!halved || request.executions === 1) return null;
     const half = { ...course, request: { ...halved, executions: 1 } };
@@ -225,7 +227,7 @@ export class BenchmarkService {
   /** Whether there is a profile of this size by the same instrument or a better one. */
   #isMeasured({ request, profiler }: Course): boolean {
     const rank = PROFILERS.indexOf(profiler);
-    return this.#deps.tables
+    return this.#deps.stateStore
       .profiles(request.taskId)
       .some((known) => known.inputSize === request.inputSize && PROFILERS.indexOf(known.profiler) <= rank);
   }
@@ -332,7 +334,7 @@ export class BenchmarkService {
       profiler,
       note: notes.join('; ') || null,
       ...geometryOf(course),
-      cpuModel: this.#deps.board.get(domain.node)?.notice.cpuModel ?? 'unknown',
+      cpuModel: this.#deps.statusCache.get(domain.node)?.notice.cpuModel ?? 'unknown',
       node: domain.node,
       points,
       ...(beyond !== null && beyond.length > 0 && { beyond }),

@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { configOf, SETTINGS } from '../../../protocols/schema/function-config.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 type Draft = Omit<Task, 'id'>;
-type Versions = Pick<Tables, 'versionsOf' | 'profiles'>;
+type Versions = Pick<StateStore, 'versionsOf' | 'profiles'>;
 
 /**
  * Everything that decides what a version computes and what its input sizes mean. A variable can select a model or a
@@ -44,13 +44,13 @@ export interface ProfileSource {
  * @param hasSameCode whether a file with another hash has the same code. It is slow, so only the newest is compared.
  */
 export async function findProfileSource(
-  tables: Versions,
+  stateStore: Versions,
   draft: Draft,
   hasSameCode: (newest: Task) => Promise<boolean> = async () => false,
 ): Promise<ProfileSource | null> {
-  const versions = tables.versionsOf(draft.name, tenantOf(draft));
+  const versions = stateStore.versionsOf(draft.name, tenantOf(draft));
   const sources: ProfileSource[] = [];
-  for (const task of versions.filter(({ id }) => tables.profiles(id).length > 0)) {
+  for (const task of versions.filter(({ id }) => stateStore.profiles(id).length > 0)) {
     const parts = changedParts(task, draft);
     const isRepacked = task === versions.at(-1) && parts.includes('code') && (await hasSameCode(task));
     const changed = parts.filter((part) => !(isRepacked && part === 'code'));
@@ -70,15 +70,15 @@ export interface CarryOver extends Omit<ProfileSource, 'taskId'> {
  * the deployment makes it.
  */
 export async function carryProfiles(
-  { tables, propose }: { readonly tables: Versions; readonly propose: Propose },
+  { stateStore, propose }: { readonly stateStore: Versions; readonly propose: Propose },
   source: ProfileSource | null,
   task: Task,
 ): Promise<CarryOver | null> {
-  if (source === null || tables.profiles(task.id).length > 0) return null;
+  if (source === null || stateStore.profiles(task.id).length > 0) return null;
   const { taskId, version, changed } = source;
-  const profiles = changed.length === 0 ? tables.profiles(taskId) : [];
+  const profiles = changed.length === 0 ? stateStore.profiles(taskId) : [];
   await Promise.all(
     profiles.map((profile) => propose({ type: 'profile-put', profile: { ...profile, taskId: task.id } })),
   );
-  return { version, changed, count: tables.profiles(task.id).length };
+  return { version, changed, count: stateStore.profiles(task.id).length };
 }

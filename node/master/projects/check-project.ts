@@ -5,7 +5,7 @@ import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
 import { routeKeyOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
 import { hasRoomForProject } from '../../state/apply/projects.ts';
 import { hasRoomForRouteSet } from '../../state/apply/route-sets.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type HostOwner, requireFreeHost } from '../functions/host-names.ts';
 import { tooManyRouteSets } from '../functions/route-service.ts';
 import { faultOf, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
@@ -14,12 +14,14 @@ import type { ProjectRequest } from './types.ts';
 const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });
 const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 
-export function checkProject(request: ProjectRequest, tables: Tables, nowMs: number): Answer<void> {
-  return inconsistencyOf(request, nowMs) ?? conflictOf(request, tables) ?? checkHosts(request, tables);
+export function checkProject(request: ProjectRequest, stateStore: StateStore, nowMs: number): Answer<void> {
+  return (
+    inconsistencyOf(request, nowMs) ?? conflictOf(request, stateStore) ?? checkHosts(request, stateStore)
+  );
 }
 
 /** The host names that the project asks for, each with its owner. */
-function hostsOf({ tenant, name, functions, http }: ProjectRequest, { aliases }: Tables) {
+function hostsOf({ tenant, name, functions, http }: ProjectRequest, { aliases }: StateStore) {
   const hosts: [string, HostOwner][] = http === null ? [] : [[name, { kind: 'route set', name }]];
   for (const { name: functionName, config, alias } of functions) {
     if (config.url !== undefined) hosts.push([functionName, { kind: 'function', name: functionName }]);
@@ -30,9 +32,9 @@ function hostsOf({ tenant, name, functions, http }: ProjectRequest, { aliases }:
   return hosts;
 }
 
-function checkHosts(request: ProjectRequest, tables: Tables): Answer<void> {
+function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<void> {
   const { tenant, functions } = request;
-  const hosts = hostsOf(request, tables);
+  const hosts = hostsOf(request, stateStore);
   for (const [index, [name, owner]] of hosts.entries()) {
     const [, twin] = hosts.slice(0, index).find(([other]) => other === name) ?? [];
     if (twin !== undefined)
@@ -41,10 +43,10 @@ function checkHosts(request: ProjectRequest, tables: Tables): Answer<void> {
       );
     // A new version without a URL gives its name up, unless Lambda's API configured one.
     const isReplaced =
-      functions.some((each) => each.name === name) && !tables.lambdaResources.at(tenant, name);
+      functions.some((each) => each.name === name) && !stateStore.lambdaResources.at(tenant, name);
     const allowed: HostOwner[] = isReplaced ? [owner, { kind: 'function', name }] : [owner];
     const remedy = owner.kind === 'route set' ? 'give the project another --name' : `rename ${owner.name}`;
-    const free = requireFreeHost(tables, { tenant, name }, allowed, remedy);
+    const free = requireFreeHost(stateStore, { tenant, name }, allowed, remedy);
     if (!free.ok) return free;
   }
   return succeed(undefined);
@@ -79,16 +81,18 @@ function inconsistencyOf(
 }
 
 /** A project never takes over what belongs to another project, or schedules and routes that were made by hand. */
-function conflictOf(request: ProjectRequest, tables: Tables): Answer<never> | null {
+function conflictOf(request: ProjectRequest, stateStore: StateStore): Answer<never> | null {
   const { tenant, name, functions, schedules, http } = request;
-  const previous = tables.projects.named(request);
-  if (!hasRoomForProject(tables, request))
+  const previous = stateStore.projects.named(request);
+  if (!hasRoomForProject(stateStore, request))
     return conflict(
       `tenant ${tenant} has ${MAX_PROJECTS_PER_TENANT} projects, the limit; remove one with "fsched project delete"`,
     );
-  for (const other of tables.projects.all().filter((each) => each.tenant === tenant && each !== previous)) {
+  for (const other of stateStore.projects
+    .all()
+    .filter((each) => each.tenant === tenant && each !== previous)) {
     const taken = other.functions.find(
-      (each) => functions.some((own) => own.name === each.name) && tables.taskNamed(each.name, tenant),
+      (each) => functions.some((own) => own.name === each.name) && stateStore.taskNamed(each.name, tenant),
     );
     if (taken !== undefined)
       return conflict(
@@ -97,17 +101,17 @@ function conflictOf(request: ProjectRequest, tables: Tables): Answer<never> | nu
   }
   const owned = new Set(previous?.schedules.map(({ id }) => id));
   for (const schedule of schedules) {
-    const holder = tables.schedules.named(schedule.name, tenant);
+    const holder = stateStore.schedules.named(schedule.name, tenant);
     if (holder !== undefined && !owned.has(holder.schedule.id))
       return conflict(`the schedule ${schedule.name} exists outside the project; delete or rename it`);
   }
-  const others = tables.schedules.all().filter(({ schedule }) => !owned.has(schedule.id));
+  const others = stateStore.schedules.all().filter(({ schedule }) => !owned.has(schedule.id));
   if (others.length + schedules.length > MAX_SCHEDULES)
     return conflict(`the cluster would exceed the limit of ${MAX_SCHEDULES} schedules; delete some first`);
   if (http === null) return null;
-  if (!previous?.hasRoutes && tables.routeSets.named(request) !== undefined)
+  if (!previous?.hasRoutes && stateStore.routeSets.named(request) !== undefined)
     return conflict(
       `the routes ${name} exist outside the project; run "fsched routes delete ${name}", or give another --name`,
     );
-  return hasRoomForRouteSet(tables, request) ? null : tooManyRouteSets(tenant);
+  return hasRoomForRouteSet(stateStore, request) ? null : tooManyRouteSets(tenant);
 }

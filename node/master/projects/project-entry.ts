@@ -5,11 +5,11 @@ import type { Project } from '../../../protocols/schema/project.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ProjectRequest, ProjectSchedule } from './types.ts';
 
 export interface EntryContext {
-  readonly tables: Pick<Tables, 'projects' | 'schedules' | 'aliases'>;
+  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases'>;
   readonly nowMs: number;
   readonly newId: () => string;
 }
@@ -25,11 +25,11 @@ export function projectEntry(
   context: EntryContext,
 ): Extract<Command, { type: 'project-put' }> {
   const { tenant, name, http } = request;
-  const { tables, nowMs, newId } = context;
-  const previous = tables.projects.named(request);
+  const { stateStore, nowMs, newId } = context;
+  const previous = stateStore.projects.named(request);
   const created: Schedule[] = [];
   const schedules = request.schedules.map(({ paused, ...wanted }) => {
-    const stored = tables.schedules.named(wanted.name, tenant)?.schedule;
+    const stored = stateStore.schedules.named(wanted.name, tenant)?.schedule;
     const listed = previous?.schedules.find(({ id }) => id === stored?.id);
     if (stored && listed?.paused === paused && isSame(stored, wanted)) return listed;
     const id = newId();
@@ -74,12 +74,12 @@ const isSame = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): bool
 function movedAlias(
   { tenant, functions }: ProjectRequest,
   { name: functionName, taskId }: Project['functions'][number],
-  { tables, nowMs, newId }: EntryContext,
+  { stateStore, nowMs, newId }: EntryContext,
 ): Alias | null {
   const name = functions.find((each) => each.name === functionName)?.alias ?? null;
   if (name === null) return null;
   const key = { tenant, functionName, name };
-  const { canary, ...stored } = tables.aliases.get(key) ?? { canary: undefined, taskId: null };
+  const { canary, ...stored } = stateStore.aliases.get(key) ?? { canary: undefined, taskId: null };
   if (stored.taskId === taskId && canary === undefined) return null;
   return {
     description: '',

@@ -8,7 +8,7 @@ import type { Project } from '../../../protocols/schema/project.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { encodeCommand } from '../../state/commands.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
@@ -24,7 +24,7 @@ const PREPARED_AT_ONCE = 4;
 const MAX_ENTRY_BYTES = 1_000_000;
 
 export interface ProjectServiceDependencies extends ClusterState {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly deploys: Pick<DeployService, 'prepare' | 'commit'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -39,13 +39,13 @@ export class ProjectService {
   }
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
-    const { tables, deploys, clock } = this.#deps;
+    const { stateStore, deploys, clock } = this.#deps;
     const supported = requireFeature('projects', this.#deps);
-    const valid = supported.ok ? checkProject(request, tables, clock.nowMs()) : supported;
+    const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
     const audited = await request.audit?.();
     if (audited?.ok === false) return audited;
-    const previous = tables.projects.named(request);
+    const previous = stateStore.projects.named(request);
     await using uncommitted = new AsyncDisposableStack();
     const prepared = await this.#prepare(request, uncommitted, onProgress);
     if (!prepared.ok) return prepared;
@@ -57,14 +57,18 @@ export class ProjectService {
     });
     if (!committed.ok) return committed;
     if (project === undefined) throw new Error('the versions were committed without the project');
-    return succeed({ project, functions: committed.value, warnings: leftBehind(previous, request, tables) });
+    return succeed({
+      project,
+      functions: committed.value,
+      warnings: leftBehind(previous, request, stateStore),
+    });
   }
 
   async delete({ tenant, name }: QualifiedName): Promise<Answer<ProjectView>> {
-    const { tables, propose } = this.#deps;
-    const project = tables.projects.named({ tenant, name });
+    const { stateStore, propose } = this.#deps;
+    const project = stateStore.projects.named({ tenant, name });
     if (project === undefined) return unknownName('project', { tenant, name });
-    const view = viewProject(project, tables);
+    const view = viewProject(project, stateStore);
     const outcome = await propose({ type: 'project-delete', tenant, name });
     return outcome.ok ? succeed(view) : unavailable(outcome.error);
   }
@@ -102,14 +106,14 @@ export class ProjectService {
     prepared: readonly Prepared[],
     tasks: readonly Task[],
   ): Promise<Answer<Project>> {
-    const { tables, clock, random, propose } = this.#deps;
+    const { stateStore, clock, random, propose } = this.#deps;
     const nowMs = clock.nowMs();
     // The builds may have taken minutes.
-    const valid = checkProject(request, tables, nowMs);
-    const callable = valid.ok ? checkCalls(request, prepared, tables) : valid;
+    const valid = checkProject(request, stateStore, nowMs);
+    const callable = valid.ok ? checkCalls(request, prepared, stateStore) : valid;
     if (!callable.ok) return callable;
     const functions = prepared.map(({ task }) => ({ name: task.name, taskId: task.id }));
-    const entry = projectEntry(request, functions, tasks, { tables, nowMs, newId: () => random.id() });
+    const entry = projectEntry(request, functions, tasks, { stateStore, nowMs, newId: () => random.id() });
     if (encodeCommand(entry).length > MAX_ENTRY_BYTES) {
       const message = `the settings, variables and routes of ${request.name} exceed 1 MB; split the project`;
       return fail({ code: 'TOO_LARGE', message });
@@ -129,7 +133,7 @@ export class ProjectService {
 function checkCalls(
   { http, schedules }: ProjectRequest,
   prepared: readonly Prepared[],
-  tables: Tables,
+  stateStore: StateStore,
 ): Answer<void> {
   for (const { task } of prepared) {
     const isOwn = ({ functionName }: { readonly functionName: string }): boolean =>
@@ -140,7 +144,7 @@ function checkCalls(
         message: `${task.name} is a plain program, but a route needs a handler`,
       });
     for (const schedule of schedules.filter(isOwn)) {
-      const call = prepareCall(tables, task, schedule);
+      const call = prepareCall(stateStore, task, schedule);
       if (!call.ok) return fail({ ...call.error, message: `${schedule.name}: ${call.error.message}` });
     }
   }
@@ -151,10 +155,12 @@ function checkCalls(
 function leftBehind(
   previous: Project | undefined,
   { tenant, functions }: ProjectRequest,
-  tables: Tables,
+  stateStore: StateStore,
 ): string[] {
   return (previous?.functions ?? []).flatMap(({ name }) => {
-    const task = functions.some((each) => each.name === name) ? undefined : tables.taskNamed(name, tenant);
+    const task = functions.some((each) => each.name === name)
+      ? undefined
+      : stateStore.taskNamed(name, tenant);
     const url = task?.settings?.url ? `, with its ${task.settings.url} URL` : '';
     return task
       ? [`${name} left the project but stays deployed${url}; "fsched task delete" removes its versions`]
@@ -162,11 +168,11 @@ function leftBehind(
   });
 }
 
-export const viewProject = (project: Project, tables: Tables): ProjectView => ({
+export const viewProject = (project: Project, stateStore: StateStore): ProjectView => ({
   project,
   functions: project.functions.map(({ name, taskId }) => ({
     name,
-    version: tables.versionsOf(name, project.tenant).find(({ id }) => id === taskId)?.version ?? null,
+    version: stateStore.versionsOf(name, project.tenant).find(({ id }) => id === taskId)?.version ?? null,
   })),
-  schedules: project.schedules.flatMap(({ id }) => tables.schedules.get(id)?.schedule.name ?? []),
+  schedules: project.schedules.flatMap(({ id }) => stateStore.schedules.get(id)?.schedule.name ?? []),
 });

@@ -1,6 +1,6 @@
 /** Queue limits: whether another run may wait, for the cluster and for its tenant. */
 import { lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
 /**
  * A tenant may fill this share of the queue space that others leave, so the next tenant always finds space (dynamic
@@ -13,7 +13,7 @@ export interface AdmissionOptions {
 }
 
 export interface AdmissionDependencies {
-  readonly tables: Pick<Tables, 'tenants'>;
+  readonly stateStore: Pick<StateStore, 'tenants'>;
   /** Both counts include runs that are proposed but not yet committed. */
   readonly queued: () => number;
   readonly queuedWithin: (tenant: string) => number;
@@ -30,28 +30,29 @@ export class Admission {
 
   /** How many more runs of the tenant may wait. */
   room(tenant: string): number {
-    const { tables, queued, queuedWithin } = this.#deps;
+    const { stateStore, queued, queuedWithin } = this.#deps;
     const lineage = lineageOf(tenant);
     const free = this.#limit - queued();
     const own = queuedWithin(lineage[0] ?? tenant);
-    const share = tables.tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
+    const share = stateStore.tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
     const quotas = lineage.map(
-      (name) => (tables.tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - queuedWithin(name),
+      (name) =>
+        (stateStore.tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - queuedWithin(name),
     );
     return Math.max(0, Math.min(free, share, ...quotas));
   }
 
   /** Why no more runs of the tenant may wait; null if one may. */
   refusal(tenant: string): string | null {
-    const { tables, queued, queuedWithin } = this.#deps;
+    const { stateStore, queued, queuedWithin } = this.#deps;
     const lineage = lineageOf(tenant);
     for (const name of lineage) {
-      const most = tables.tenants.get(name)?.limits.queued ?? null;
+      const most = stateStore.tenants.get(name)?.limits.queued ?? null;
       if (most !== null && queuedWithin(name) >= most)
         return `${name} has reached its limit of ${most} queued runs: try again later`;
     }
     const free = this.#limit - queued();
-    if (!tables.tenants.isEmpty) {
+    if (!stateStore.tenants.isEmpty) {
       const [root = tenant] = lineage;
       const own = queuedWithin(root);
       if (own >= QUEUE_SHARE * (free + own))

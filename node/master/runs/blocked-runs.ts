@@ -6,11 +6,11 @@ import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../pr
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Heap, type Heaped } from '../../lib/heap.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface BlockedRunsDependencies {
-  readonly tables: Pick<Tables, 'run'>;
+  readonly stateStore: Pick<StateStore, 'run'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
   /** Any other reason for the run to wait; null if there is none. It is polled. */
@@ -80,7 +80,7 @@ export class BlockedRuns {
       return false;
     }
     // The check above may have ended the run, and nothing would remove its entry afterwards.
-    if (this.#deps.tables.run(id)?.state !== 'queued') return true;
+    if (this.#deps.stateStore.run(id)?.state !== 'queued') return true;
     if (!this.#deferred.has(id)) this.#count(run, 1);
     this.#deferred.set(id, run);
     return true;
@@ -91,7 +91,7 @@ export class BlockedRuns {
     this.#drop(runId);
     const waiting = this.#after.get(runId) ?? [];
     this.#after.delete(runId);
-    const hasSucceeded = this.#deps.tables.run(runId)?.state === 'succeeded';
+    const hasSucceeded = this.#deps.stateStore.run(runId)?.state === 'succeeded';
     for (const id of waiting) {
       const before = this.#before.get(id);
       const isInVain = !hasSucceeded && this.#deferred.get(id)?.spec.after?.succeeded;
@@ -105,7 +105,7 @@ export class BlockedRuns {
     const nowMs = this.#deps.clock.nowMs();
     for (let due = this.#moments.first; due && due.atMs <= nowMs; due = this.#moments.first) {
       this.#moments.remove(due);
-      const run = this.#deps.tables.run(due.runId);
+      const run = this.#deps.stateStore.run(due.runId);
       if (run?.state !== 'queued') continue;
       if (deadlineOf(run) <= nowMs) this.#end(run, 'timed_out', missedDeadline(run));
       else this.#lookAgain(due.runId);
@@ -146,7 +146,7 @@ export class BlockedRuns {
   }
 
   #lookAgain(runId: string): void {
-    const run = this.#deps.tables.run(runId);
+    const run = this.#deps.stateStore.run(runId);
     if (run?.state === 'queued' && this.#deferred.has(runId) && !this.take(run)) this.#deps.onReady(run);
   }
 
@@ -158,7 +158,7 @@ export class BlockedRuns {
     // started before.
     const unconfirmed =
       after.succeeded && run.attempts === 0 ? [...(this.#before.get(id) ?? runsBefore(after))] : [];
-    const expired = unconfirmed.find((each) => this.#deps.tables.run(each) === undefined);
+    const expired = unconfirmed.find((each) => this.#deps.stateStore.run(each) === undefined);
     if (expired !== undefined) {
       this.#end(
         run,
@@ -167,7 +167,7 @@ export class BlockedRuns {
       );
       return true;
     }
-    const others = runsBefore(after).flatMap((each) => this.#deps.tables.run(each) ?? []);
+    const others = runsBefore(after).flatMap((each) => this.#deps.stateStore.run(each) ?? []);
     const failed = others.find((other) => isTerminal(other) && other.state !== 'succeeded');
     if (after.succeeded && failed !== undefined) {
       this.#end(run, 'cancelled', `its parent run ${failed.spec.id} did not succeed`);

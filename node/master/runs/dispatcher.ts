@@ -14,12 +14,12 @@ import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { leastWays } from '../../scheduler/capacity/offers.ts';
 import { isBestEffort, isGuaranteedRun } from '../../scheduler/demand.ts';
 import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type Tracing, traced } from '../../tracing/tracing.ts';
 import { openLogin } from '../access/registry-login-service.ts';
 import type { SecretService } from '../access/secret-service.ts';
@@ -46,8 +46,8 @@ type Fence = Pick<Dispatch, 'attempt' | 'term'>;
 type Marks = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
 
 export interface DispatcherDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
   readonly vault: Pick<SecretService, 'open'>;
   /** The run's predicted slowdown with 1, 2, … ways of a cache; null if it should get no spare ways. */
@@ -120,9 +120,9 @@ export class Dispatcher {
     spec: RunSpec,
     assignment: Assignment,
   ): Outcome<Dispatch, { readonly code: string; readonly message: string }> {
-    const task = this.#deps.tables.task(spec.taskId);
+    const task = this.#deps.stateStore.task(spec.taskId);
     if (task === undefined) return fail({ code: 'INVALID', message: 'the function was deleted' });
-    const fields = dispatchFields(this.#deps.tables, task, spec);
+    const fields = dispatchFields(this.#deps.stateStore, task, spec);
     if (!fields.ok) return fail({ code: 'INVALID', message: fields.error });
     const isBuild = spec.build !== undefined;
     const secrets = isBuild ? succeed([]) : this.#secrets(spec, task);
@@ -162,7 +162,7 @@ export class Dispatcher {
 
   async send(run: Run): Promise<void> {
     const { assignment, spec } = run;
-    if (!assignment || !this.#deps.tables.task(spec.taskId) || !isPlaced(run)) return;
+    if (!assignment || !this.#deps.stateStore.task(spec.taskId) || !isPlaced(run)) return;
     const prepared = this.orderFor(spec, assignment);
     if (!prepared.ok) {
       const { code, message } = prepared.error;
@@ -212,7 +212,7 @@ export class Dispatcher {
 
   #forCpu(spec: RunSpec): Pick<Dispatch, 'lowPriority' | 'tenant'> {
     const name = tenantOf(spec);
-    const weights = lineageOf(name).map((level) => this.#deps.tables.tenants.get(level)?.weight ?? 1);
+    const weights = lineageOf(name).map((level) => this.#deps.stateStore.tenants.get(level)?.weight ?? 1);
     const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
     return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
   }
@@ -222,11 +222,12 @@ export class Dispatcher {
     spec: RunSpec,
     assignment: Assignment,
   ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields' | 'exclusive'> {
-    const { tables, board } = this.#deps;
+    const { stateStore, statusCache } = this.#deps;
     const { node, domain, ways } = assignment;
-    const notice = board.get(node)?.notice;
+    const notice = statusCache.get(node)?.notice;
     const llc = notice?.domains.find(({ id }) => id === domain);
-    if (tables.instances.get(spec.id) !== undefined) return (llc && this.#deps.callCurve?.(spec, llc)) ?? {};
+    if (stateStore.instances.get(spec.id) !== undefined)
+      return (llc && this.#deps.callCurve?.(spec, llc)) ?? {};
     // A node refuses exclusive ways beyond those that are free, even if it enforces none.
     const isOnlyCounted = notice?.enforcement === 'unenforced' && isGuaranteedRun(spec);
     const sharing = {
@@ -241,7 +242,7 @@ export class Dispatcher {
       }),
     };
     if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return sharing;
-    const needed = neededBandwidth(tables.profiles(spec.taskId), spec, ways * llc.wayBytes);
+    const needed = neededBandwidth(stateStore.profiles(spec.taskId), spec, ways * llc.wayBytes);
     const slowdowns = this.#deps.slowdowns(spec, ways, llc);
     return {
       ...(needed !== null && { bandwidthBytesPerSecond: needed }),

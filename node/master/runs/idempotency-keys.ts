@@ -6,7 +6,7 @@ import { dueOfKey } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { asUnavailable } from '../../history/lookup.ts';
 import type { RunHistory } from '../../history/run-history.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
 export interface KeyScope {
   /** The tenant that is hashed into the key; null stores the key as it was sent. */
@@ -47,14 +47,14 @@ export async function resolveKey(
  * A request whose primary key belongs to another tenant's run gets a fallback key.
  */
 export function storedKey(
-  tables: Pick<Tables, 'runWithKey'>,
+  stateStore: Pick<StateStore, 'runWithKey'>,
   key: string | null,
   { namespace, owns }: KeyScope,
 ): string | null {
   if (key === null || dueOfKey(key) !== null) return key;
   const [primary, fallback] = candidatesOf(key, namespace);
-  const holder = tables.runWithKey(primary);
+  const holder = stateStore.runWithKey(primary);
   if (holder) return owns(tenantOf(holder.spec)) ? primary : fallback;
   // The run that forced the fallback may have expired since.
-  return tables.runWithKey(fallback) ? fallback : primary;
+  return stateStore.runWithKey(fallback) ? fallback : primary;
 }

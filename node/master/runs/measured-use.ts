@@ -13,7 +13,7 @@ import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/de
 import type { Measurements } from '../../scheduler/types.ts';
 import { reservedCpus, roundCpus } from '../../state/cpus.ts';
 import { type Lent, NOTHING_LENT, type Placement } from '../../state/lent-ways.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
 /** The floor per run. It covers starting the run, and bounds the runs per CPU if they all begin to compute. */
@@ -38,7 +38,7 @@ interface Group {
 }
 
 export interface MeasuredUseDependencies {
-  readonly tables: Pick<Tables, 'task' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'featureLevel'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** A measurement has changed, which affects queued runs and the offers of these nodes. */
   readonly changed: (nodes: readonly NodeId[]) => void;
@@ -59,13 +59,13 @@ export class MeasuredUse implements Measurements {
   }
 
   report(from: NodeId, uses: readonly FunctionUse[]): void {
-    const { tables, clock } = this.#deps;
-    if (!supports(tables.featureLevel, 'budgets')) return;
+    const { stateStore, clock } = this.#deps;
+    if (!supports(stateStore.featureLevel, 'budgets')) return;
     const atMs = clock.monotonicMs();
     const cpus = new Map<number, number>();
     for (const { taskId, domain, cpuShare, memoryBytes, ...use } of uses) {
       if (use.cpus > 0) cpus.set(domain, (cpus.get(domain) ?? 0) + use.cpus);
-      if (cpuShare === null || tables.task(taskId) === undefined) continue;
+      if (cpuShare === null || stateStore.task(taskId) === undefined) continue;
       const reports = this.#reports.get(taskId) ?? new Map();
       const report = { cpuShare, memoryBytes: memoryBytes ?? ASSUMED_MEMORY_BYTES, atMs };
       this.#reports.set(taskId, reports.set(keyOf({ node: from, domain }), report));
@@ -155,7 +155,7 @@ export class MeasuredUse implements Measurements {
   /** Nodes measure only resident processes. An explicit reservation or a guarantee is never reduced. */
   #isEligible(demand: Demand): boolean {
     if (demand.needs?.cpus !== undefined || !isBestEffort(demand)) return false;
-    const task = this.#deps.tables.task(demand.taskId);
+    const task = this.#deps.stateStore.task(demand.taskId);
     return task !== undefined && usesResidentProcess(demand, task);
   }
 

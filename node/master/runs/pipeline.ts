@@ -18,7 +18,7 @@ import type { Scheduler } from '../../scheduler/scheduler.ts';
 import { constraintKey } from '../../scheduler/stack.ts';
 import type { Kept, Measurements } from '../../scheduler/types.ts';
 import type { Placement } from '../../state/lent-ways.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Demands } from './demands.ts';
 
 /** The expected work in one lane. A function is pipelined if two of its runs fit. */
@@ -44,7 +44,7 @@ interface Lane {
 }
 
 interface PipelineDependencies {
-  readonly tables: Pick<Tables, 'featureLevel' | 'task'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'task'>;
   readonly scheduler: Pick<Scheduler, 'accepts'>;
   readonly demands: Pick<Demands, 'reserve' | 'unreserve' | 'charged' | 'lacksCapacity'>;
   readonly measured: Pick<Measurements, 'needOf'>;
@@ -77,7 +77,7 @@ export class Pipeline {
     if (
       result === null ||
       spec.purpose !== 'run' ||
-      !this.#deps.tables.task(spec.taskId)?.deployment?.handler
+      !this.#deps.stateStore.task(spec.taskId)?.deployment?.handler
     )
       return;
     const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? 0);
@@ -187,7 +187,7 @@ export class Pipeline {
   #depth({ spec, attempts }: Run): number {
     const expectedMs = this.#expectedMs.get(spec.taskId);
     if (expectedMs === undefined || attempts > 0 || spec.purpose !== 'run') return 0;
-    if (!supports(this.#deps.tables.featureLevel, 'pipelining')) return 0;
+    if (!supports(this.#deps.stateStore.featureLevel, 'pipelining')) return 0;
     const { startByMs, finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
     if ((startByMs ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
     // A guarantee is sized and recorded for each placement.

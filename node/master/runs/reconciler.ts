@@ -8,10 +8,10 @@ import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { culpritOf, startedShortlyBefore } from '../../scheduler/filters/poison-runs.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Dispatcher } from './dispatcher.ts';
 
 const PERIOD_MS = 1_000;
@@ -22,8 +22,8 @@ const CALL_TIMEOUT_MS = 3_000;
 export const NODE_LOST_MS = 10_000;
 
 export interface ReconcilerDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly dispatcher: Dispatcher;
   readonly call: Mesh['call'];
   /** This master's term. Workers reject requests from earlier terms. */
@@ -57,15 +57,18 @@ export class Reconciler {
   }
 
   #round(most = ASKED_A_ROUND): void {
-    const { tables } = this.#deps;
-    const byNode = Map.groupBy(tables.activeRuns().filter(isPlaced), ({ assignment }) => assignment?.node);
-    const gone = [...byNode.keys()].filter((node) => node !== undefined && !tables.member(node));
+    const { stateStore } = this.#deps;
+    const byNode = Map.groupBy(
+      stateStore.activeRuns().filter(isPlaced),
+      ({ assignment }) => assignment?.node,
+    );
+    const gone = [...byNode.keys()].filter((node) => node !== undefined && !stateStore.member(node));
     for (const node of new Set([...gone, ...this.#silentSince.keys(), ...this.#inTurn(most)]))
       if (node !== undefined) void this.#reconcile(node, byNode.get(node) ?? []);
   }
 
   #inTurn(most: number): readonly NodeId[] {
-    const members = this.#deps.tables.members();
+    const members = this.#deps.stateStore.members();
     const count = Math.min(most, members.length);
     const from = this.#turn;
     this.#turn = members.length === 0 ? 0 : (from + count) % members.length;
@@ -76,7 +79,7 @@ export class Reconciler {
     if (this.#asking.has(node)) return;
     this.#asking.add(node);
     try {
-      if (!this.#deps.tables.member(node)) {
+      if (!this.#deps.stateStore.member(node)) {
         this.#silentSince.delete(node);
         await this.#requeueAll(node, placed, 'its node was removed from the cluster');
         return;
@@ -109,7 +112,7 @@ export class Reconciler {
     const bootedAtMs = upMs === undefined ? 0 : this.#deps.clock.nowMs() - upMs;
     const isOfBefore = ({ assignment }: Run): boolean => (assignment?.atMs ?? 0) < bootedAtMs;
     const gone: Run[] = [];
-    for (const run of placed.map((old) => this.#deps.tables.run(old.spec.id))) {
+    for (const run of placed.map((old) => this.#deps.stateStore.run(old.spec.id))) {
       if (!run || !isPlaced(run) || run.assignment?.node !== node || there.has(keyOf(run))) continue;
       // After a loss of leadership, the state may contain a later master's runs, which the response does not cover.
       if (!this.#stop) return;
@@ -125,7 +128,7 @@ export class Reconciler {
     if (!this.#stop) return;
     for (const attempt of held) {
       if (attempt.phase !== 'running') continue;
-      const run = this.#deps.tables.run(attempt.runId);
+      const run = this.#deps.stateStore.run(attempt.runId);
       const current = run && isPlaced(run) && run.assignment?.attempt === attempt.attempt;
       if (!current) this.#deps.dispatcher.cancel(node, attempt.runId, attempt);
     }
@@ -137,7 +140,7 @@ export class Reconciler {
     this.#silentSince.set(node, since);
     if (now - since < NODE_LOST_MS) return;
     this.#deps.logger.warn({ node, runs: placed.length }, 'node lost with runs');
-    const wasLeaving = this.#deps.board.get(node)?.notice.takesRuns === false;
+    const wasLeaving = this.#deps.statusCache.get(node)?.notice.takesRuns === false;
     const diedAtMs = wasLeaving ? null : this.#deps.clock.nowMs() - (now - since);
     await this.#requeueAll(
       node,
@@ -155,8 +158,8 @@ export class Reconciler {
     diedAtMs: number | null = null,
   ): Promise<void> {
     if (placed.length === 0) return;
-    const { dispatcher, tables } = this.#deps;
-    const isDeath = diedAtMs !== null && !tables.isDrained(node);
+    const { dispatcher, stateStore } = this.#deps;
+    const isDeath = diedAtMs !== null && !stateStore.isDrained(node);
     const young = placed.filter((run) => isDeath && startedShortlyBefore(run, diedAtMs));
     const culprit = culpritOf(node, young);
     for (const run of placed) {
@@ -166,7 +169,7 @@ export class Reconciler {
   }
 
   #verdict({ deaths = [] }: Run, node: NodeId): string {
-    const nodes = [...new Set([...deaths, node])].map((id) => this.#deps.tables.member(id)?.name ?? id);
+    const nodes = [...new Set([...deaths, node])].map((id) => this.#deps.stateStore.member(id)?.name ?? id);
     return `${nodes.join(' and ')} died soon after the run started there, so it is not retried: check whether it crashes nodes, or submit it again`;
   }
 }

@@ -15,13 +15,13 @@ import { isPlaced, type Run, type RunResult } from '../../../protocols/schema/ru
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import { retryAfterMs, startRun } from '../../state/run-lifecycle.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { OutputIntake } from '../files/output-intake.ts';
 import type { Propose } from '../propose.ts';
 import { storeOutput } from './outputs.ts';
 
 export interface ReportHandlerDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly propose: Propose;
   readonly shelf: WritableShelf;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
@@ -134,7 +134,7 @@ export class ReportHandler {
     const files = this.#filesOf(from, report);
     if (files.size > FILES_OF_A_REPORT) return STALE;
     const isRetried =
-      supports(this.#deps.tables.featureLevel, 'runHistory') && retryAfterMs(current, report) !== null;
+      supports(this.#deps.stateStore.featureLevel, 'runHistory') && retryAfterMs(current, report) !== null;
     const inlineBytes = isRetried ? RETRIED_INLINE_BYTES : undefined;
     const result = report.result && (await this.#store(report.result, files, inlineBytes));
     if (result && !result.ok) {
@@ -171,7 +171,7 @@ export class ReportHandler {
    * also qualifies until its result has been reported.
    */
   #runOf(from: NodeId, { runId, attempt, term }: Fence): Run | null {
-    const run = this.#deps.tables.run(runId);
+    const run = this.#deps.stateStore.run(runId);
     if (run === undefined || run.assignment === null) return null;
     const isOpen = run.state === 'cancelled' && run.result === null;
     if (!isPlaced(run) && !isOpen) return null;

@@ -3,7 +3,7 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 const PERIOD_MS = 10_000;
@@ -15,7 +15,7 @@ export interface RetentionOptions {
 }
 
 export interface RetentionDependencies {
-  readonly tables: Pick<Tables, 'runs' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'runs' | 'featureLevel'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -41,10 +41,10 @@ export class Retention {
   #look(): void {
     const { keepRuns, keepRunsFor } = this.#options;
     const keep = keepRuns ?? MAX_KEPT_RUNS;
-    const { tables, propose, clock } = this.#deps;
-    if (supports(tables.featureLevel, 'runHistory')) return;
+    const { stateStore, propose, clock } = this.#deps;
+    if (supports(stateStore.featureLevel, 'runHistory')) return;
     const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, clock.nowMs() - keepRunsFor);
-    const over = [...tables.runs()].filter(isTerminal);
+    const over = [...stateStore.runs()].filter(isTerminal);
     const isDue = over.length > keep || over.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);
     if (isDue) void propose({ type: 'runs-forget', endedBeforeMs, keep });
   }

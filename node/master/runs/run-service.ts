@@ -16,8 +16,8 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RunHistory } from '../../history/run-history.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
@@ -39,10 +39,10 @@ export interface RunServiceOptions {
 }
 
 export interface RunServiceDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly history: Pick<RunHistory, 'withKeys'>;
   readonly writer: Pick<ArchiveWriter, 'holdParents'>;
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly scheduler: Pick<SchedulingLoop, 'admit'>;
   readonly planner: Pick<WayPlanner, 'plan'>;
   readonly vault: Pick<SecretService, 'seal'>;
@@ -91,10 +91,11 @@ export class RunService {
     const changed: Compare = (spec) =>
       firstOf({
         task_id: spec.taskId === request.taskId,
-        command: [spec.command, this.#deps.tables.task(spec.taskId)?.deployment?.handler?.runtime].includes(
-          request.command ?? spec.command,
-        ),
-        ...comparedInput(spec, this.#deps.tables.task(spec.taskId), request),
+        command: [
+          spec.command,
+          this.#deps.stateStore.task(spec.taskId)?.deployment?.handler?.runtime,
+        ].includes(request.command ?? spec.command),
+        ...comparedInput(spec, this.#deps.stateStore.task(spec.taskId), request),
         race: request.race === spec.race,
       });
     // Resolve the key first, because the task may have been deleted since the original request.
@@ -109,7 +110,7 @@ export class RunService {
     const held = await this.#deps.writer.holdParents(request);
     if (!held.ok) return held;
     using _parents = held.value;
-    const task = taskOf(this.#deps.tables, request);
+    const task = taskOf(this.#deps.stateStore, request);
     if (!task) return unknownTask(request.taskId);
     const call = this.#prepare(task, request);
     if (!call.ok) return call;
@@ -133,12 +134,12 @@ export class RunService {
     request: SubmitRequest,
     onValid: (admit: () => Promise<Answer<Run>>) => Promise<Answer<T>>,
   ): Promise<Answer<Run | T>> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { tenant = DEFAULT_TENANT, timeLimitMs = null, within } = request;
     const resolved =
       request.taskId === undefined
-        ? drawFunction(tables, { tenant, name: request.functionName }, this.#deps.random)
-        : pinnedTask(tables, request.taskId);
+        ? drawFunction(stateStore, { tenant, name: request.functionName }, this.#deps.random)
+        : pinnedTask(stateStore, request.taskId);
     // A retry may resolve to another version: after a deploy, a move of the alias or another draw of its weight.
     // The name of a deleted task is no longer known.
     const isAsked = (task: Task | undefined) =>
@@ -149,8 +150,8 @@ export class RunService {
     const changed: Compare = (spec) =>
       firstOf({
         tenant: tenantOf(spec) === tenant,
-        function_name: isAsked(tables.task(spec.taskId)),
-        ...comparedInput(spec, tables.task(spec.taskId), request),
+        function_name: isAsked(stateStore.task(spec.taskId)),
+        ...comparedInput(spec, stateStore.task(spec.taskId), request),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
         ...comparedOptions(spec, request),
       });
@@ -164,13 +165,13 @@ export class RunService {
     const held = await this.#deps.writer.holdParents(request);
     if (!held.ok) return held;
     using _parents = held.value;
-    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
+    if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     if (!resolved.ok) return resolved;
     const task = resolved.value;
     const supported = requireOptions(request, this.#deps);
     if (!supported.ok) return supported;
     const missing = runsBefore(request.after).find((id) => {
-      const run = tables.run(id);
+      const run = stateStore.run(id);
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
     });
     if (missing !== undefined)
@@ -187,9 +188,9 @@ export class RunService {
       const own = {
         ...planned,
         ...pickRunOptions(request),
-        ...afterDigestOf(request, tables.featureLevel),
+        ...afterDigestOf(request, stateStore.featureLevel),
         ...needsOf(task, request.needs),
-        ...qualifierOf(task, request.functionName, tables.featureLevel),
+        ...qualifierOf(task, request.functionName, stateStore.featureLevel),
         ...request.item,
       };
       return this.#admit(own, task, request, changed);
@@ -198,7 +199,7 @@ export class RunService {
 
   /** Describes a call of a handler with its predicted ways, to size an instance. No run is created. */
   typicalCall(task: Task, sampledSize: number | null): RunSpec {
-    const inputSize = predictedSize(this.#deps.tables.profiles(task.id), sampledSize);
+    const inputSize = predictedSize(this.#deps.stateStore.profiles(task.id), sampledSize);
     const call = {
       command: task.command ?? '',
       inputSize: inputSize ?? 0,
@@ -213,7 +214,7 @@ export class RunService {
     request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,
     plan: MeasurePlan,
   ): Promise<Answer<Run>> {
-    const task = this.#deps.tables.task(request.taskId);
+    const task = this.#deps.stateStore.task(request.taskId);
     if (!task) return unknownTask(request.taskId);
     const held = await this.#deps.writer.holdParents(request);
     if (!held.ok) return held;
@@ -232,7 +233,7 @@ export class RunService {
   #prepare(task: Task, request: CallRequest): Answer<FunctionCall> {
     const supported =
       (request.inputs ?? request.outputs) === undefined ? null : requireFeature('functions', this.#deps);
-    return supported?.ok === false ? supported : prepareCall(this.#deps.tables, task, request);
+    return supported?.ok === false ? supported : prepareCall(this.#deps.stateStore, task, request);
   }
 
   #plan(task: Task, { command, inputSize, sizeGuess }: FunctionCall, maxSlowdown: number | null): Share {
@@ -247,12 +248,12 @@ export class RunService {
       id: this.#deps.random.id(),
       taskId: task.id,
       ...call,
-      ...(sizeGuess && supports(this.#deps.tables.featureLevel, 'functions') && { sizeGuess }),
+      ...(sizeGuess && supports(this.#deps.stateStore.featureLevel, 'functions') && { sizeGuess }),
       droppedParameters: null,
       secrets: [],
       purpose: 'run',
       ...share,
-      ways: Math.min(share.ways, mostWays(this.#deps.tables, tenantOf(task))),
+      ways: Math.min(share.ways, mostWays(this.#deps.stateStore, tenantOf(task))),
       pinnedTo: null,
       measure: null,
       timeLimitMs: request.timeLimitMs ?? task.settings?.timeLimitMs ?? this.#options.timeLimitMs,
@@ -284,8 +285,8 @@ export class RunService {
   }
 }
 
-function pinnedTask(tables: Pick<Tables, 'task'>, id: string): Answer<Task> {
-  const task = tables.task(id);
+function pinnedTask(stateStore: Pick<StateStore, 'task'>, id: string): Answer<Task> {
+  const task = stateStore.task(id);
   return task ? succeed(task) : unknownTask(id);
 }
 
@@ -295,7 +296,7 @@ function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<
 }
 
 /** The tenant's quota of ways, including its parents' quotas. No run is sized larger. */
-const mostWays = ({ tenants }: Pick<Tables, 'tenants'>, tenant: string): number =>
+const mostWays = ({ tenants }: Pick<StateStore, 'tenants'>, tenant: string): number =>
   Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
 
 /** The run's resource needs, with the task's as defaults. */
@@ -306,10 +307,10 @@ function needsOf(task: Pick<Task, 'needs'>, own: Needs = {}): Pick<RunSpec, 'nee
 
 /** Returns the task if the caller is allowed to see it. */
 export function taskOf(
-  tables: Pick<Tables, 'task'>,
+  stateStore: Pick<StateStore, 'task'>,
   { taskId, within = null }: Pick<ExecuteRequest, 'taskId' | 'within'>,
 ): Task | undefined {
-  const task = tables.task(taskId);
+  const task = stateStore.task(taskId);
   return task && !task.staged && (within === null || isWithin(tenantOf(task), within)) ? task : undefined;
 }
 

@@ -1,11 +1,11 @@
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Span, Tracing } from '../../tracing/tracing.ts';
 
 export interface RunTracesDependencies {
-  readonly tables: Pick<Tables, 'onApplied' | 'run' | 'task'>;
+  readonly stateStore: Pick<StateStore, 'onApplied' | 'run' | 'task'>;
   readonly tracing: Tracing;
   readonly clock: Clock;
 }
@@ -25,7 +25,7 @@ export class RunTraces {
   }
 
   start(): void {
-    this.#stop = this.#deps.tables.onApplied((command, result) => {
+    this.#stop = this.#deps.stateStore.onApplied((command, result) => {
       if (result.ok) this.#see(command);
     });
   }
@@ -36,17 +36,17 @@ export class RunTraces {
   }
 
   #see(command: Command): void {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     switch (command.type) {
       case 'run-create': {
         const { spec } = command;
         // A repeated request creates no run with this id.
-        if (tables.run(spec.id) === undefined) return;
+        if (stateStore.run(spec.id) === undefined) return;
         this.#part(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
         return;
       }
       case 'run-assign': {
-        const run = tables.run(command.runId);
+        const run = stateStore.run(command.runId);
         if (run === undefined) return;
         const fromMs = this.#requeued.get(command.runId) ?? run.spec.createdAtMs;
         this.#requeued.delete(command.runId);
@@ -57,12 +57,12 @@ export class RunTraces {
       case 'run-requeue':
       case 'run-expire':
       case 'run-cancel': {
-        const run = tables.run(command.runId);
+        const run = stateStore.run(command.runId);
         if (run === undefined) return;
         if (isTerminal(run)) {
           this.#whole(run);
           // An unfinished speculative attempt ends with the run.
-          const rival = run.rival && run.rival.ended === undefined && tables.run(run.rival.runId);
+          const rival = run.rival && run.rival.ended === undefined && stateStore.run(run.rival.runId);
           if (rival) this.#whole(rival);
         } else if (run.state === 'queued') this.#requeued.set(command.runId, command.atMs);
       }
@@ -76,11 +76,11 @@ export class RunTraces {
   }
 
   #whole({ spec, state, assignment, attempts, finishedAtMs, error }: Run): void {
-    const { tracing, tables, clock } = this.#deps;
+    const { tracing, stateStore, clock } = this.#deps;
     this.#requeued.delete(spec.id);
     const at = tracing.ofRun(spec);
     if (at === null) return;
-    const name = tables.task(spec.taskId)?.name ?? spec.taskId;
+    const name = stateStore.task(spec.taskId)?.name ?? spec.taskId;
     tracing.tell({
       at,
       cause: spec.traceparent ?? null,

@@ -87,7 +87,7 @@ export class SchedulingLoop {
     this.measured = state.measured;
     this.#dequeueRate = new DequeueRate(dependencies.clock);
     this.#admission = new Admission(options, {
-      tables: dependencies.tables,
+      stateStore: dependencies.stateStore,
       queued: () => state.queueLength(),
       queuedWithin: (tenant) => state.queuedWithin(tenant),
     });
@@ -95,14 +95,14 @@ export class SchedulingLoop {
 
   start(): void {
     this.#running = true;
-    for (const run of this.#deps.tables.activeRuns()) this.#state.track(run);
+    for (const run of this.#deps.stateStore.activeRuns()) this.#state.track(run);
     this.#state.offers.start();
-    const { tables, board } = this.#deps;
-    for (const { notice } of tables.members().flatMap(({ id }) => board.get(id) ?? []))
+    const { stateStore, statusCache } = this.#deps;
+    for (const { notice } of stateStore.members().flatMap(({ id }) => statusCache.get(id) ?? []))
       this.#state.health.heard(notice);
     this.#stops = [
-      this.#deps.tables.onApplied((command, result) => this.#onApplied(command, result)),
-      this.#deps.board.onHeard((notice) => this.#onNodeStatus(notice)),
+      this.#deps.stateStore.onApplied((command, result) => this.#onApplied(command, result)),
+      this.#deps.statusCache.onHeard((notice) => this.#onNodeStatus(notice)),
       this.#deps.clock.every(PUMP_PERIOD_MS, () => this.#tick()),
     ];
     this.pump();
@@ -195,7 +195,7 @@ export class SchedulingLoop {
     const outcome = await this.#proposeFor(pending, { type: 'run-create', spec, assignment });
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok && outcome.value.code === 'STALE') return fail(STALE_KEY);
-    const run = this.#deps.tables.run(outcome.value.runId ?? spec.id);
+    const run = this.#deps.stateStore.run(outcome.value.runId ?? spec.id);
     if (!run) return fail({ code: 'NOT_FOUND', message: `there is no task ${spec.taskId}; upload it first` });
     return succeed(run);
   }
@@ -278,7 +278,7 @@ export class SchedulingLoop {
 
   #fenced(run: Run, placement: Placement, offers = this.#state.offers.current()): Assignment {
     const choice =
-      supports(this.#deps.tables.featureLevel, 'cachePlacement') &&
+      supports(this.#deps.stateStore.featureLevel, 'cachePlacement') &&
       this.#state.scheduler.choiceOf({ demand: run.spec, offers, placement });
     return {
       ...placement,
@@ -295,7 +295,7 @@ export class SchedulingLoop {
     const explanation = this.#state.scheduler.explain(step);
     return {
       ...this.#fenced(run, this.#state.pipeline.open(run, placement), step.offers),
-      ...(supports(this.#deps.tables.featureLevel, 'reasonCodes')
+      ...(supports(this.#deps.stateStore.featureLevel, 'reasonCodes')
         ? { explanation }
         : { reason: describeExplanation(explanation, run.spec) }),
     };
@@ -314,7 +314,7 @@ export class SchedulingLoop {
     } finally {
       this.#state.pending.delete(spec.id, pending);
       if (assignment !== null) this.#state.invalidate(assignment.node);
-      const run = this.#deps.tables.run(spec.id);
+      const run = this.#deps.stateStore.run(spec.id);
       if (run !== undefined) this.#state.track(run);
       else this.#state.release(spec.id);
     }
@@ -331,7 +331,7 @@ export class SchedulingLoop {
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
-    const run = this.#deps.tables.run(runId);
+    const run = this.#deps.stateStore.run(runId);
     if (command.type === 'run-create' || command.type === 'run-assign') {
       // The replicated state accounts for the run from now on.
       this.#state.pending.delete(runId);
@@ -353,9 +353,9 @@ export class SchedulingLoop {
   }
 
   #limitsChanged(taskId: string): void {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const keyOf = (id: string) => {
-      const task = tables.task(id);
+      const task = stateStore.task(id);
       return task && keyOfFunction(task);
     };
     const key = keyOf(taskId);

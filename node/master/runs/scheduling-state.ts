@@ -2,7 +2,7 @@ import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Consensus, NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { OfferCache } from '../../scheduler/capacity/offer-cache.ts';
 import { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
 import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
@@ -14,7 +14,7 @@ import { RunQueue } from '../../scheduler/queue/run-queue.ts';
 import { Scheduler, type SchedulerOptions } from '../../scheduler/scheduler.ts';
 import type { ClusterView } from '../../scheduler/types.ts';
 import type { Placement } from '../../state/lent-ways.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 import type { Propose } from '../propose.ts';
 import { BlockedRuns } from './blocked-runs.ts';
@@ -27,8 +27,8 @@ import { USUAL_INTERPRETERS } from './submission.ts';
 export interface SchedulingStateDependencies {
   readonly self: NodeId;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  readonly tables: Tables;
-  readonly board: CapacityBoard;
+  readonly stateStore: StateStore;
+  readonly statusCache: NodeStatusCache;
   readonly dispatcher: Dispatcher;
   readonly propose: Propose;
   /** The predicted behavior of a run on a cache; null if there is no prediction. */
@@ -61,7 +61,7 @@ export class SchedulingState {
   readonly offers: OfferCache;
   readonly scheduler: Scheduler;
   readonly pipeline: Pipeline;
-  readonly nameOf = (node: NodeId): string => this.#deps.tables.member(node)?.name ?? node;
+  readonly nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
   /** The domains that the last plan reserved for starving runs, and that are draining. */
   readonly reservedDomains = new Set<string>();
   /** The runs in the queue that need exclusive ways, oldest first. */
@@ -76,7 +76,7 @@ export class SchedulingState {
   ) {
     this.#deps = dependencies;
     this.health = new NodeHealth(USUAL_INTERPRETERS, dependencies);
-    this.shares = new FairShare({ tenants: dependencies.tables.tenants, clock: dependencies.clock });
+    this.shares = new FairShare({ tenants: dependencies.stateStore.tenants, clock: dependencies.clock });
     this.limits = new ConcurrencyLimits(dependencies);
     this.queue = new RunQueue(this.shares, this.limits);
     const poison = new PoisonRunDetector({
@@ -98,7 +98,7 @@ export class SchedulingState {
     });
     this.measured = measured;
     this.offers = new OfferCache({ ...dependencies, pending: this.pending.lent, measured });
-    const { tables, board, clock, expected } = dependencies;
+    const { stateStore, statusCache, clock, expected } = dependencies;
     this.scheduler = new Scheduler(options, {
       clock,
       expected,
@@ -107,8 +107,8 @@ export class SchedulingState {
       poison,
       nameOf: this.nameOf,
       offers: () => this.offers.current(),
-      node: (id) => board.get(id)?.notice,
-      profiles: (taskId) => tables.profiles(taskId),
+      node: (id) => statusCache.get(id)?.notice,
+      profiles: (taskId) => stateStore.profiles(taskId),
       tenantWays: (demand) => this.shares.wayRoom(tenantOf(demand)),
       credit: (node) => this.#creditOf(node),
     });
@@ -136,7 +136,7 @@ export class SchedulingState {
 
   /** The number of queued runs, including those that are proposed but not yet committed. */
   queueLength(): number {
-    return this.#deps.tables.queueLength + this.pending.waiting;
+    return this.#deps.stateStore.queueLength + this.pending.waiting;
   }
 
   /** Like `queueLength`, for a tenant and its sub-tenants. */

@@ -8,7 +8,7 @@ import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
 import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
 import { createRun } from '../../state/run-lifecycle.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 
@@ -19,7 +19,7 @@ const LEAST_MS = 5_000;
 const AT_ONCE = 8;
 
 export interface SpeculationDependencies {
-  readonly tables: Pick<Tables, 'run' | 'onApplied' | 'activeRuns' | 'runTimes' | 'profiles'>;
+  readonly stateStore: Pick<StateStore, 'run' | 'onApplied' | 'activeRuns' | 'runTimes' | 'profiles'>;
   readonly scheduler: Pick<SchedulingLoop, 'startElsewhere' | 'retire' | 'abort'>;
   readonly vault: Pick<SecretService, 'open' | 'seal'>;
   readonly clock: Clock;
@@ -44,12 +44,12 @@ export class Speculation {
   }
 
   start(): void {
-    const { tables, clock } = this.#deps;
-    for (const run of tables.activeRuns()) this.#follow(run);
+    const { stateStore, clock } = this.#deps;
+    for (const run of stateStore.activeRuns()) this.#follow(run);
     const stopTimer = clock.every(PERIOD_MS, () => void this.#look());
-    const unsubscribe = tables.onApplied((command, { ok }) => {
+    const unsubscribe = stateStore.onApplied((command, { ok }) => {
       const id = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
-      const run = ok && id !== null ? tables.run(id) : undefined;
+      const run = ok && id !== null ? stateStore.run(id) : undefined;
       if (run !== undefined) this.#follow(run);
     });
     this.#stop = () => {
@@ -65,13 +65,13 @@ export class Speculation {
 
   /** When a run with two attempts ends, stops the attempt that lost. */
   #follow(run: Run): void {
-    const { tables, scheduler } = this.#deps;
+    const { stateStore, scheduler } = this.#deps;
     const { spec, rival } = run;
     if (spec.rivalOf !== undefined && isPlaced(run)) this.#active.add(spec.id);
     if (!isTerminal(run)) return;
     this.#active.delete(spec.id);
     if (rival === undefined || !this.#active.delete(rival.runId)) return;
-    const second = tables.run(rival.runId);
+    const second = stateStore.run(rival.runId);
     if (second === undefined) return;
     scheduler.retire(second);
     scheduler.abort(rival.beaten === undefined ? second : { spec, assignment: rival.beaten });
@@ -90,9 +90,9 @@ export class Speculation {
 
   /** Returns the stragglers, slowest first relative to their usual duration. */
   #find(): readonly Straggler[] {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     const nowMs = clock.nowMs();
-    const late = tables.activeRuns().flatMap((run) => {
+    const late = stateStore.activeRuns().flatMap((run) => {
       const { spec, assignment } = run;
       if (spec.race !== true || run.rival !== undefined || !isPlaced(run) || assignment === null) return [];
       const tookMs = nowMs - assignment.atMs;
@@ -100,8 +100,8 @@ export class Speculation {
       if (tookMs < LEAST_MS || run.deaths !== undefined) return [];
       const seconds = usualSeconds(
         spec,
-        tables.runTimes(spec.taskId, { withGuessed: true }),
-        tables.profiles(spec.taskId),
+        stateStore.runTimes(spec.taskId, { withGuessed: true }),
+        stateStore.profiles(spec.taskId),
       );
       if (seconds === null || tookMs < MUCH_LONGER * seconds * 1000) return [];
       return [{ run, expectedMs: Math.round(seconds * 1000), excess: tookMs / seconds }];

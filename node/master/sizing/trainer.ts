@@ -14,7 +14,7 @@ import type { DroppedModel, LearnedFrom, ModelScore } from '../../../protocols/s
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './training-plan.ts';
 
@@ -37,7 +37,7 @@ export interface TrainerOptions {
 
 export interface TrainerDependencies {
   readonly self: NodeId;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly host: ModelHost;
   readonly shelf: Pick<WritableShelf, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
@@ -89,12 +89,12 @@ export class Trainer {
 
   /** Begins a training when it is time for one. Cheap while nothing new has come in. */
   async check(): Promise<void> {
-    const { tables, clock } = this.#deps;
+    const { stateStore, clock } = this.#deps;
     if (this.#running || this.#why() !== null) return;
     if (clock.monotonicMs() - this.#triedAtMs < this.#rule.intervalMs) return;
-    const { profiles, observations, models } = tables.versions();
+    const { profiles, observations, models } = stateStore.versions();
     const seen = `${profiles} ${observations} ${models}`;
-    const last = tables.models.lastTraining();
+    const last = stateStore.models.lastTraining();
     const sinceLastMs = last ? clock.nowMs() - last.trainedAtMs : Number.POSITIVE_INFINITY;
     if (seen === this.#seen || sinceLastMs < this.#rule.intervalMs) return;
     this.#seen = seen;
@@ -120,9 +120,9 @@ export class Trainer {
 
   /** Why this node can't train now; null: it can. */
   #why(): string | null {
-    const { host, tables } = this.#deps;
+    const { host, stateStore } = this.#deps;
     const { version, name } = host.info();
-    const { current } = tables.models;
+    const { current } = stateStore.models;
     if (version === null) return `the predictor in use (${name}) has no weights that could be trained`;
     // Else it would be compared with a version that nobody uses.
     if (version === current) return null;
@@ -130,12 +130,12 @@ export class Trainer {
   }
 
   async #learnable(): Promise<Learned> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const taskIds: string[] = [];
     let points = 0;
-    for (const [at, task] of tables.tasks().toReversed().entries()) {
+    for (const [at, task] of stateStore.tasks().toReversed().entries()) {
       if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) await this.#breathe();
-      const found = cachePoints(tables.profiles(task.id), tables.runTimes(task.id));
+      const found = cachePoints(stateStore.profiles(task.id), stateStore.runTimes(task.id));
       if (found === 0) continue;
       points += found;
       taskIds.push(task.id);
@@ -176,12 +176,12 @@ export class Trainer {
   }
 
   async #evidence(taskIds: readonly string[], nowMs: number): Promise<TrainingTask[]> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const tasks: TrainingTask[] = [];
     for (const [at, taskId] of taskIds.entries()) {
       if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) await this.#breathe();
       if (this.#stopped.signal.aborted) return tasks;
-      const { curves } = evidenceOf(tables.profiles(taskId), tables.runTimes(taskId), nowMs);
+      const { curves } = evidenceOf(stateStore.profiles(taskId), stateStore.runTimes(taskId), nowMs);
       tasks.push({ taskId, curves });
     }
     return tasks;

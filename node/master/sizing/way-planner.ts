@@ -27,7 +27,7 @@ import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { LEAST_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
 import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize, profilesFor } from '../functions/input-size.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { type CallCurve, callCurveOf, type Expected } from './call-curve.ts';
@@ -67,7 +67,7 @@ export interface WayPlan {
 export interface WayPlannerDependencies {
   /** This node, the master. */
   readonly self: NodeId;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly scheduler: Pick<SchedulingLoop, 'domains'>;
   readonly predictor: Predictor;
   readonly clock: Clock;
@@ -114,8 +114,8 @@ export class WayPlanner {
 
   plan(task: Task, question: WayQuestion): WayPlan {
     if (question.isGuessed) return this.#planGuessed(task, question);
-    const { tables, predictor } = this.#deps;
-    const profiles = tables.profiles(task.id);
+    const { stateStore, predictor } = this.#deps;
+    const profiles = stateStore.profiles(task.id);
     const { typical: domain, freeWays } = this.#outlook.view();
     // Right after an election nobody may have been heard yet: then the machine of the benchmark stands for all.
     const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
@@ -152,7 +152,7 @@ export class WayPlanner {
 
   /** An equal share. A run that limits its slowdown gets at least what the largest benchmarked size needs. */
   #planGuessed(task: Task, { command, maxSlowdown }: WayQuestion): WayPlan {
-    const sizes = this.#deps.tables.profiles(task.id).map(({ inputSize }) => inputSize);
+    const sizes = this.#deps.stateStore.profiles(task.id).map(({ inputSize }) => inputSize);
     const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
     const needed = maxSlowdown === null ? 0 : (largest.choice?.needed ?? 0);
     return {
@@ -190,24 +190,24 @@ export class WayPlanner {
     spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
     cache: CacheGeometry,
   ): Expected | null {
-    const { tables } = this.#deps;
-    const task = tables.task(spec.taskId);
+    const { stateStore } = this.#deps;
+    const task = stateStore.task(spec.taskId);
     if (task === undefined || spec.sizeGuess !== undefined) return null;
-    return this.#forecast(task, spec, cache, tables.profiles(task.id)).known;
+    return this.#forecast(task, spec, cache, stateStore.profiles(task.id)).known;
   }
 
   /** The curve for the direct calls that a block serves. It is predicted anew, so it follows later benchmarks. */
   callCurve(block: RunSpec, cache: CacheGeometry): CallCurve | null {
     const { taskId, command } = block;
     const sampled = block.sizeGuess === undefined ? block.inputSize : null;
-    const inputSize = predictedSize(this.#deps.tables.profiles(taskId), sampled);
+    const inputSize = predictedSize(this.#deps.stateStore.profiles(taskId), sampled);
     const known = inputSize === null ? null : this.expected({ taskId, command, inputSize }, cache);
     return known && callCurveOf(known);
   }
 
   /** As `expected`. A result records only the last-level cache, so the L2 comes from the run's domain. */
   expectedWhereRun({ spec, assignment }: Run, llc: CacheGeometry): Expected | null {
-    if (spec.choice === null && this.#deps.tables.profiles(spec.taskId).length === 0)
+    if (spec.choice === null && this.#deps.stateStore.profiles(spec.taskId).length === 0)
       return this.expected(spec, llc);
     const offer = this.#deps.scheduler
       .domains()
@@ -223,16 +223,16 @@ export class WayPlanner {
     allProfiles: readonly Profile[],
   ): Forecast {
     const { profiles, inputSize } = profilesFor(allProfiles, askedSize);
-    const { tables, predictor, clock } = this.#deps;
+    const { stateStore, predictor, clock } = this.#deps;
     const measured = profiles.map(({ measuredAtMs }) => measuredAtMs);
-    const times = tables
+    const times = stateStore
       .runTimes(task.id, { withCalls: true })
       .reduce((sum, series) => sum + series.times.length, 0);
     const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
     const question = [task.id, command, inputSize, geometryKey(cache), known];
     return this.#forecasts.memo(JSON.stringify(question), {
       context: () => {
-        const evidence = evidenceOf(profiles, runTimesOf(tables, task, command), clock.nowMs());
+        const evidence = evidenceOf(profiles, runTimesOf(stateStore, task, command), clock.nowMs());
         this.#notice(task, evidence);
         const predict = (curves: Evidence['curves']) =>
           predictor.predict(curves, inputSize, geometryOf(cache));
@@ -278,8 +278,12 @@ function modeOf(prediction: Prediction, wasBenchmarked: boolean): Mode {
 }
 
 /** Runs with another command are runs of another program. */
-function runTimesOf(tables: Tables, task: Task, command: string | null): ReturnType<Tables['runTimes']> {
-  const all = tables.runTimes(task.id, { withCalls: true });
+function runTimesOf(
+  stateStore: StateStore,
+  task: Task,
+  command: string | null,
+): ReturnType<StateStore['runTimes']> {
+  const all = stateStore.runTimes(task.id, { withCalls: true });
   const wanted = command ?? task.command ?? all.at(-1)?.command;
   return all.filter((each) => each.command === wanted);
 }
@@ -291,6 +295,6 @@ export function viewDrift(drift: Drift | null): DriftView | null {
 }
 
 /** What is known of the task as it is usually started. */
-export function taskEvidence(tables: Tables, task: Task, nowMs: number): Evidence {
-  return evidenceOf(tables.profiles(task.id), runTimesOf(tables, task, null), nowMs);
+export function taskEvidence(stateStore: StateStore, task: Task, nowMs: number): Evidence {
+  return evidenceOf(stateStore.profiles(task.id), runTimesOf(stateStore, task, null), nowMs);
 }

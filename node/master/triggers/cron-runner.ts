@@ -9,7 +9,7 @@ import { isTerminal } from '../../../protocols/schema/run.ts';
 import { keyOfDue, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { scheduledEvent } from '../../lib/scheduled-event.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
 import { dueStep } from './due-times.ts';
@@ -21,7 +21,7 @@ const TOGETHER = 32;
 const RETRY_SECONDS = 5;
 
 export interface CronRunnerDependencies {
-  readonly tables: Pick<Tables, 'schedules' | 'run'>;
+  readonly stateStore: Pick<StateStore, 'schedules' | 'run'>;
   readonly runs: Pick<RunService, 'submit'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -78,8 +78,8 @@ export class CronRunner {
 
   /** Without those that are to be tried again later. */
   #dueIds(): readonly string[] {
-    const { tables, clock } = this.#deps;
-    const due = tables.schedules.all().filter((state) => dueStep(state, clock.nowMs()) !== null);
+    const { stateStore, clock } = this.#deps;
+    const due = stateStore.schedules.all().filter((state) => dueStep(state, clock.nowMs()) !== null);
     const ids = new Set(due.map(({ schedule }) => schedule.id));
     for (const id of this.#troubles.keys()) if (!ids.has(id)) this.#troubles.delete(id);
     const nowMs = clock.monotonicMs();
@@ -87,9 +87,9 @@ export class CronRunner {
   }
 
   async #settle(id: string): Promise<void> {
-    const { tables, clock, logger } = this.#deps;
+    const { stateStore, clock, logger } = this.#deps;
     // Others went first: it may be paused by now, or gone.
-    const state = tables.schedules.get(id);
+    const state = stateStore.schedules.get(id);
     const step = state && dueStep(state, clock.nowMs());
     if (!state || !step) return;
     const { schedule } = state;
@@ -114,7 +114,7 @@ export class CronRunner {
 
   /** Why there is to be no run beside the last one; null: there may be. */
   #overlap({ schedule, lastRun }: ScheduleState): string | null {
-    const last = lastRun && this.#deps.tables.run(lastRun.runId);
+    const last = lastRun && this.#deps.stateStore.run(lastRun.runId);
     return schedule.overlap === 'skip' && last && !isTerminal(last)
       ? `run ${last.spec.id} had not finished yet`
       : null;

@@ -12,8 +12,8 @@ import {
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isRate, readTimetable } from '../../lib/cron.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { prepareCall } from '../functions/function-call.ts';
 import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from '../names.ts';
@@ -36,9 +36,9 @@ export interface ScheduleView extends ScheduleState {
 }
 
 export interface ScheduleServiceDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
-  readonly timekeeper: Pick<CronRunner, 'troubleOf'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+  readonly cronRunner: Pick<CronRunner, 'troubleOf'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;
@@ -56,9 +56,9 @@ export class ScheduleService {
    * @param by who asks for it: a name for people
    */
   async create(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
-    const { tables, random, clock, propose } = this.#deps;
+    const { stateStore, random, clock, propose } = this.#deps;
     const name = { tenant: tenantOf(request), name: request.name };
-    const same = resolveSchedule(tables, name);
+    const same = resolveSchedule(stateStore, name);
     if (same.ok) return this.#sameOrConflict(same.value, request);
     const refusal = faultOf(request, clock.nowMs()) ?? this.#obstacle(request);
     if (refusal) return refusal;
@@ -67,11 +67,11 @@ export class ScheduleService {
       id: random.id(),
       createdAtMs: clock.nowMs(),
       createdBy: by,
-      ...(supports(tables.featureLevel, 'tenantNames') && { tenantScoped: true }),
+      ...(supports(stateStore.featureLevel, 'tenantNames') && { tenantScoped: true }),
     };
     const outcome = await propose({ type: 'schedule-put', schedule });
     if (!outcome.ok) return unavailable(outcome.error);
-    const made = resolveSchedule(tables, name);
+    const made = resolveSchedule(stateStore, name);
     if (made.ok) return this.#sameOrConflict(made.value, request);
     if (outcome.value.ok) return made;
     // Below `tenantNames` the table rejects a name that any tenant uses.
@@ -81,26 +81,26 @@ export class ScheduleService {
   }
 
   async pause(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>> {
-    const { tables, clock, propose } = this.#deps;
-    const found = resolveSchedule(tables, name);
+    const { stateStore, clock, propose } = this.#deps;
+    const found = resolveSchedule(stateStore, name);
     if (!found.ok) return found;
     const { id } = found.value.schedule;
     const outcome = await propose({ type: 'schedule-pause', id, paused, atMs: clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
-    const state = tables.schedules.get(id);
+    const state = stateStore.schedules.get(id);
     return state ? succeed(this.#view(state)) : unknownName('schedule', name);
   }
 
   /** Runs that it made go on. */
   async delete(name: QualifiedName): Promise<Answer<ScheduleView>> {
-    const found = resolveSchedule(this.#deps.tables, name);
+    const found = resolveSchedule(this.#deps.stateStore, name);
     if (!found.ok) return found;
     const outcome = await this.#deps.propose({ type: 'schedule-delete', id: found.value.schedule.id });
     return outcome.ok ? succeed(this.#view(found.value)) : unavailable(outcome.error);
   }
 
   #view(state: ScheduleState): ScheduleView {
-    return viewSchedule(state, this.#deps.tables, this.#deps.timekeeper);
+    return viewSchedule(state, this.#deps.stateStore, this.#deps.cronRunner);
   }
 
   #sameOrConflict(state: ScheduleState, wanted: ScheduleRequest): Answer<ScheduleView> {
@@ -115,10 +115,10 @@ export class ScheduleService {
 
   /** What keeps a schedule from being made that isn't wrong with the request itself. */
   #obstacle(request: ScheduleRequest): Answer<never> | null {
-    const { tables } = this.#deps;
-    const found = resolveFunction(tables, { tenant: tenantOf(request), name: request.functionName });
+    const { stateStore } = this.#deps;
+    const found = resolveFunction(stateStore, { tenant: tenantOf(request), name: request.functionName });
     if (!found.ok) return found;
-    const call = prepareCall(tables, found.value, request);
+    const call = prepareCall(stateStore, found.value, request);
     if (!call.ok) return call;
     const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
     if (supported?.ok === false) return supported;
@@ -129,7 +129,7 @@ export class ScheduleService {
       const allowed = gate.ok ? requireOptions(request.options, this.#deps) : gate;
       if (!allowed.ok) return allowed;
     }
-    if (tables.schedules.all().length >= MAX_SCHEDULES) {
+    if (stateStore.schedules.all().length >= MAX_SCHEDULES) {
       const message = `the cluster has reached the limit of ${MAX_SCHEDULES} schedules; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
@@ -156,13 +156,13 @@ export function faultOf(
 
 export function viewSchedule(
   state: ScheduleState,
-  tables: Pick<Tables, 'run'>,
-  timekeeper: Pick<CronRunner, 'troubleOf'> | null,
+  stateStore: Pick<StateStore, 'run'>,
+  cronRunner: Pick<CronRunner, 'troubleOf'> | null,
 ): ScheduleView {
   return {
     ...state,
     nextAtMs: state.paused ? null : nextDue(state),
-    lastRunState: (state.lastRun && tables.run(state.lastRun.runId)?.state) ?? null,
-    trouble: timekeeper?.troubleOf(state.schedule.id) ?? null,
+    lastRunState: (state.lastRun && stateStore.run(state.lastRun.runId)?.state) ?? null,
+    trouble: cronRunner?.troubleOf(state.schedule.id) ?? null,
   };
 }

@@ -14,7 +14,7 @@ import type { RunHistory } from '../../history/run-history.ts';
 import { type BackOffRange, backOff, spread } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
 import type { PostFailure } from '../../net/http-post.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type Tracing, traced } from '../../tracing/tracing.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
@@ -36,7 +36,7 @@ export type Post = (
 ) => Promise<Outcome<void, PostFailure>>;
 
 export interface WebhookSenderDependencies {
-  readonly tables: Pick<Tables, 'webhooks'>;
+  readonly stateStore: Pick<StateStore, 'webhooks'>;
   readonly history: Pick<RunHistory, 'run'>;
   readonly vault: Pick<SecretService, 'open'>;
   readonly post: Post;
@@ -88,11 +88,11 @@ export class WebhookSender {
   }
 
   #isGone(id: string): boolean {
-    return this.#gone.has(id) || this.#deps.tables.webhooks.get(id)?.lastGivenUp?.reason === GONE;
+    return this.#gone.has(id) || this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason === GONE;
   }
 
   #look(): void {
-    const { webhooks } = this.#deps.tables;
+    const { webhooks } = this.#deps.stateStore;
     if (webhooks.isEmpty) return;
     for (const { webhook, pending } of webhooks.all())
       if (pending.length > 0 && !this.#busy.has(webhook.id) && !this.#throttle.isPaused(webhook.id))
@@ -121,11 +121,11 @@ export class WebhookSender {
   }
 
   async #tell(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
-    const { tables, clock, random, logger } = this.#deps;
+    const { stateStore, clock, random, logger } = this.#deps;
     const run = await this.#deps.history.run(runId);
     // A backlog takes long to send. Meanwhile the webhook may be deleted, or its secret sealed under a new key.
-    const webhook = tables.webhooks.get(id)?.webhook;
-    if (!webhook || !tables.webhooks.isPending(id, runId)) return;
+    const webhook = stateStore.webhooks.get(id)?.webhook;
+    if (!webhook || !stateStore.webhooks.isPending(id, runId)) return;
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
     if (!run) return this.#settle(webhook, runId, 'the run expired before its event was delivered');
     const sent = await this.#send(webhook, run);
@@ -180,7 +180,7 @@ export class WebhookSender {
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
     const { propose, clock, logger } = this.#deps;
     this.#tried.delete(`${id} ${runId}`);
-    if (failure !== null && this.#deps.tables.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
+    if (failure !== null && this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
       logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook event dropped');
     await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
   }

@@ -4,8 +4,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -23,9 +23,9 @@ export interface WebhookView extends WebhookState {
 }
 
 export interface WebhookServiceDependencies {
-  readonly tables: Tables;
-  readonly board: Pick<CapacityBoard, 'get'>;
-  readonly courier: Pick<WebhookSender, 'troubleOf'>;
+  readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+  readonly webhookSender: Pick<WebhookSender, 'troubleOf'>;
   readonly vault: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -57,31 +57,31 @@ export class WebhookService {
   }
 
   async delete(name: QualifiedName): Promise<Answer<WebhookView>> {
-    const { tables, courier, propose } = this.#deps;
-    const found = resolveWebhook(tables, name);
+    const { stateStore, webhookSender, propose } = this.#deps;
+    const found = resolveWebhook(stateStore, name);
     if (!found.ok) return found;
     const { id } = found.value.webhook;
     const outcome = await propose({ type: 'webhook-delete', id });
     return outcome.ok
-      ? succeed({ ...found.value, trouble: courier.troubleOf(id) })
+      ? succeed({ ...found.value, trouble: webhookSender.troubleOf(id) })
       : unavailable(outcome.error);
   }
 
   #obstacle(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     const { name, functionName } = request;
     const tenant = tenantOf(request);
-    if (!isTenant(tables, tenant)) return unknownTenant(tenant);
-    if (resolveWebhook(tables, { tenant, name }).ok) return taken(name);
+    if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
+    if (resolveWebhook(stateStore, { tenant, name }).ok) return taken(name);
     if (functionName !== null) {
-      const task = resolveFunction(tables, { tenant, name: functionName });
+      const task = resolveFunction(stateStore, { tenant, name: functionName });
       if (!task.ok) return task;
       if (task.value.name !== functionName) {
         const message = `a webhook covers all versions of a function: give ${JSON.stringify(task.value.name)} instead of ${JSON.stringify(functionName)}`;
         return fail({ code: 'BAD_REQUEST', message });
       }
     }
-    if (tables.webhooks.all().length >= MAX_WEBHOOKS) {
+    if (stateStore.webhooks.all().length >= MAX_WEBHOOKS) {
       const message = `the cluster has reached the limit of ${MAX_WEBHOOKS} webhooks; delete one first`;
       return fail({ code: 'CONFLICT', message });
     }
@@ -102,7 +102,7 @@ const taken = (name: string): Answer<never> =>
 
 /** Oldest first. */
 export const viewWebhooks = (
-  { webhooks }: Pick<Tables, 'webhooks'>,
-  courier: Pick<WebhookSender, 'troubleOf'> | null,
+  { webhooks }: Pick<StateStore, 'webhooks'>,
+  webhookSender: Pick<WebhookSender, 'troubleOf'> | null,
 ): readonly WebhookView[] =>
-  webhooks.all().map((state) => ({ ...state, trouble: courier?.troubleOf(state.webhook.id) ?? null }));
+  webhooks.all().map((state) => ({ ...state, trouble: webhookSender?.troubleOf(state.webhook.id) ?? null }));

@@ -8,7 +8,7 @@ import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { silenceMs } from '../../membership/pace.ts';
 import { type Holder, holderOf, LentWays } from '../../state/lent-ways.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { Offers } from './offer-index.ts';
 import { offersOf } from './offers.ts';
 
@@ -16,8 +16,8 @@ import { offersOf } from './offers.ts';
 const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
-  readonly tables: Pick<Tables, 'lent' | 'instances' | 'member' | 'members' | 'isDrained'>;
-  readonly board: {
+  readonly stateStore: Pick<StateStore, 'lent' | 'instances' | 'member' | 'members' | 'isDrained'>;
+  readonly statusCache: {
     get(node: NodeId): { readonly notice: CapacityNotice; readonly heardAtMs: number } | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
   };
@@ -42,7 +42,7 @@ export class OfferCache {
   }
 
   start(): void {
-    for (const { node } of this.#deps.board.fresh(this.#silenceMs())) this.touch(node);
+    for (const { node } of this.#deps.statusCache.fresh(this.#silenceMs())) this.touch(node);
   }
 
   /** Marks a node's offers as stale, because its capacity or its allocations changed. */
@@ -51,19 +51,19 @@ export class OfferCache {
   }
 
   current(): Offers {
-    const { tables, board, clock, pending, measured } = this.#deps;
+    const { stateStore, statusCache, clock, pending, measured } = this.#deps;
     const silence = this.#silenceMs();
     const lent = [
-      tables.lent,
-      tables.instances.allocated,
+      stateStore.lent,
+      stateStore.instances.allocated,
       pending,
       this.#lentToEnding,
       ...(measured ? [measured] : []),
     ];
     for (const node of this.#changed) {
-      const heard = tables.member(node) && board.get(node);
+      const heard = stateStore.member(node) && statusCache.get(node);
       const isFresh = heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silence;
-      const takesRuns = heard?.notice.takesRuns === true && !tables.isDrained(node);
+      const takesRuns = heard?.notice.takesRuns === true && !stateStore.isDrained(node);
       this.#offers.put(node, isFresh ? offersOf([{ ...heard.notice, takesRuns }], lent) : []);
     }
     this.#changed.clear();
@@ -72,15 +72,15 @@ export class OfferCache {
 
   /** Marks unresponsive nodes as stale. This must be polled, because no event signals missing gossip. */
   lookForSilent(): void {
-    const { board, clock } = this.#deps;
+    const { statusCache, clock } = this.#deps;
     const sinceMs = clock.monotonicMs() - this.#silenceMs();
     for (const node of this.#offers.nodes())
-      if ((board.get(node)?.heardAtMs ?? 0) < sinceMs) this.touch(node);
+      if ((statusCache.get(node)?.heardAtMs ?? 0) < sinceMs) this.touch(node);
   }
 
   /** A node gets new work only while its latest notice is at most this old. */
   #silenceMs(): number {
-    return silenceMs(this.#deps.tables.members().length);
+    return silenceMs(this.#deps.stateStore.members().length);
   }
 
   cancelled({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): void {

@@ -3,7 +3,7 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { type InterpreterOffers, platformOn, requirementOf } from '../../lib/interpreter-choice.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';
@@ -26,13 +26,13 @@ export function canRun(
 }
 
 export class NodeFitness {
-  readonly #tables: Pick<Tables, 'task'>;
+  readonly #stateStore: Pick<StateStore, 'task'>;
   readonly #nodes = new Map<NodeId, Capabilities>();
   /** A task record is replaced when it gains an environment, which invalidates its entry. */
   #unfit = new WeakMap<Task, ReadonlySet<NodeId>>();
 
-  constructor({ tables }: { readonly tables: Pick<Tables, 'task'> }) {
-    this.#tables = tables;
+  constructor({ stateStore }: { readonly stateStore: Pick<StateStore, 'task'> }) {
+    this.#stateStore = stateStore;
   }
 
   update(notice: Capabilities & { readonly node: NodeId }): void {
@@ -54,7 +54,7 @@ export class NodeFitness {
   }
 
   unfitFor({ taskId, build }: Pick<Demand, 'taskId' | 'build'>): ReadonlySet<NodeId> {
-    const task = this.#tables.task(taskId);
+    const task = this.#stateStore.task(taskId);
     if (build !== undefined) {
       const requirement = requirementOf(task?.deployment) ?? { runtime: build.runtime, versions: '' };
       return this.#select((node) => platformOn(node, requirement) !== build.platform);

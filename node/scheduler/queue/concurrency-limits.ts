@@ -9,20 +9,20 @@ import { Tally } from '../capacity/tally.ts';
 import type { Demand } from '../demand.ts';
 
 export interface ConcurrencyLimitsDependencies {
-  readonly tables: {
+  readonly stateStore: {
     readonly task: (id: string) => Pick<Task, 'name' | 'tenant'> | undefined;
     readonly maxRunning: (key: FunctionKey) => number | null;
   };
 }
 
 export class ConcurrencyLimits {
-  readonly #tables: ConcurrencyLimitsDependencies['tables'];
+  readonly #stateStore: ConcurrencyLimitsDependencies['stateStore'];
   readonly #running = new Tally<FunctionKey>();
   /** Memoized by task record, which is immutable, because each run needs its key several times. */
   readonly #keys = new WeakMap<object, FunctionKey>();
 
-  constructor({ tables }: ConcurrencyLimitsDependencies) {
-    this.#tables = tables;
+  constructor({ stateStore }: ConcurrencyLimitsDependencies) {
+    this.#stateStore = stateStore;
   }
 
   /** Counts a committed or pending placement. */
@@ -38,12 +38,12 @@ export class ConcurrencyLimits {
   /** The key of the run's function; null if the function has no limit. */
   limited({ taskId }: Pick<Demand, 'taskId'>): FunctionKey | null {
     const key = this.#keyOf(taskId);
-    return key !== null && this.#tables.maxRunning(key) !== null ? key : null;
+    return key !== null && this.#stateStore.maxRunning(key) !== null ? key : null;
   }
 
   /** How many more runs may start. Negative if a lowered limit is exceeded. */
   room(key: FunctionKey): number {
-    return (this.#tables.maxRunning(key) ?? Number.POSITIVE_INFINITY) - this.#running.of(key);
+    return (this.#stateStore.maxRunning(key) ?? Number.POSITIVE_INFINITY) - this.#running.of(key);
   }
 
   isFull(key: FunctionKey): boolean {
@@ -54,11 +54,11 @@ export class ConcurrencyLimits {
   obstacle(spec: Pick<Demand, 'taskId'>): string | null {
     const key = this.limited(spec);
     if (key === null || !this.isFull(key)) return null;
-    return `${this.#running.of(key)} of ${this.#tables.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;
+    return `${this.#running.of(key)} of ${this.#stateStore.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;
   }
 
   #keyOf(taskId: string): FunctionKey | null {
-    const task = this.#tables.task(taskId);
+    const task = this.#stateStore.task(taskId);
     if (task === undefined) return null;
     const known = this.#keys.get(task);
     if (known !== undefined) return known;

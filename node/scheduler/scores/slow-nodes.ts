@@ -6,7 +6,7 @@
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';
 
@@ -18,7 +18,7 @@ const LEAST_SECONDS = 0.1;
 const SLOW_MS = 300_000;
 
 export interface SlowNodesDependencies {
-  readonly tables: Pick<Tables, 'runTimes'>;
+  readonly stateStore: Pick<StateStore, 'runTimes'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }
@@ -43,9 +43,9 @@ export class SlowNodes {
 
   /** Records that a run succeeded on `node`. */
   ran({ spec, result }: Run, node: NodeId): void {
-    const { tables, clock, logger } = this.#deps;
+    const { stateStore, clock, logger } = this.#deps;
     if (spec.purpose !== 'run' || result === null) return;
-    const alike = tables
+    const alike = stateStore
       .runTimes(spec.taskId, { withGuessed: true })
       .filter(
         ({ inputSize, warm = false }) => inputSize === spec.inputSize && warm === (result.warm ?? false),

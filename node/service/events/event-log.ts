@@ -14,7 +14,7 @@ import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../lib/ports.ts';
 import { Signal } from '../../lib/signal.ts';
 import type { EventFeed } from '../../rest/backend.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import { eventOf } from './event-of.ts';
 
 /** An event takes about 200 bytes. */
@@ -47,18 +47,20 @@ export class EventLog implements EventFeed {
 
   constructor(
     { keptEvents = KEPT_EVENTS }: EventLogOptions,
-    { tables }: { readonly tables: Pick<Tables, 'run' | 'task' | 'member' | 'onApplied' | 'onReplaced'> },
+    {
+      stateStore,
+    }: { readonly stateStore: Pick<StateStore, 'run' | 'task' | 'member' | 'onApplied' | 'onReplaced'> },
   ) {
     this.#kept = keptEvents;
     const formerMember = (id: NodeId): string | null => this.#former.get(id) ?? null;
-    tables.onApplied((command, result, applied) => {
+    stateStore.onApplied((command, result, applied) => {
       // The log is being replayed, or was replaced by another cluster's log.
       if (applied.index <= this.#last) this.#beginAfter(applied.index - 1);
       this.#last = applied.index;
-      const event = eventOf(command, result, applied, { tables, formerMember });
+      const event = eventOf(command, result, applied, { stateStore, formerMember });
       if (event !== null) this.#add(event);
     });
-    tables.onReplaced((index) => this.#beginAfter(index));
+    stateStore.onReplaced((index) => this.#beginAfter(index));
   }
 
   get last(): EventId {

@@ -3,12 +3,12 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type ClusterEvent, MAX_REASON_LENGTH } from '../../../protocols/schema/event.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
-import type { Applied, Tables } from '../../state/tables.ts';
+import type { Applied, StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 export interface EventContext {
   /** The state after the command was applied. */
-  readonly tables: Pick<Tables, 'run' | 'task' | 'member'>;
+  readonly stateStore: Pick<StateStore, 'run' | 'task' | 'member'>;
   /** The name of a removed member, or null if it is unknown. */
   readonly formerMember: (id: NodeId) => string | null;
 }
@@ -39,8 +39,11 @@ function tell(
   former: Applied['former'],
   context: EventContext,
 ): Told | null {
-  const { tables } = context;
-  const node = (id: NodeId) => ({ node: id, nodeName: tables.member(id)?.name ?? context.formerMember(id) });
+  const { stateStore } = context;
+  const node = (id: NodeId) => ({
+    node: id,
+    nodeName: stateStore.member(id)?.name ?? context.formerMember(id),
+  });
   switch (command.type) {
     case 'run-create':
     case 'run-assign':
@@ -49,12 +52,12 @@ function tell(
     case 'run-finish':
     case 'run-expire':
     case 'run-cancel': {
-      const run = tables.run('runId' in command ? command.runId : command.spec.id);
+      const run = stateStore.run('runId' in command ? command.runId : command.spec.id);
       if (run === undefined) return null;
-      const names = { node, functionName: nameOfTask(run.spec.taskId, tables) };
+      const names = { node, functionName: nameOfTask(run.spec.taskId, stateStore) };
       // Report only the start of a speculative attempt. If it wins, its result appears in the original run's event.
       if (run.spec.rivalOf !== undefined)
-        return command.type === 'run-create' ? tellRace(tables.run(run.spec.rivalOf.runId), names) : null;
+        return command.type === 'run-create' ? tellRace(stateStore.run(run.spec.rivalOf.runId), names) : null;
       return tellRun(command, run, names);
     }
     case 'task-create': {
@@ -72,8 +75,8 @@ function tell(
       };
     case 'profile-put': {
       const { taskId, inputSize, profiler, node: at } = command.profile;
-      const functionName = nameOfTask(taskId, tables);
-      const owner = ownerOf(tables.task(taskId) ?? {});
+      const functionName = nameOfTask(taskId, stateStore);
+      const owner = ownerOf(stateStore.task(taskId) ?? {});
       return { type: 'task-benchmarked', taskId, functionName, ...owner, ...node(at), inputSize, profiler };
     }
     case 'member-put':
@@ -98,7 +101,8 @@ const ownerOf = ({ tenant }: { readonly tenant?: string }): { readonly tenant?: 
   tenant === undefined ? {} : { tenant };
 
 /** The task of an unfinished run always exists. The id is the fallback for a deleted task. */
-const nameOfTask = (id: string, tables: Pick<Tables, 'task'>): string => tables.task(id)?.name ?? id;
+const nameOfTask = (id: string, stateStore: Pick<StateStore, 'task'>): string =>
+  stateStore.task(id)?.name ?? id;
 
 interface Names {
   readonly node: (id: NodeId) => { readonly node: NodeId; readonly nodeName: string | null };

@@ -2,7 +2,7 @@
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
 import type { RunProgress } from '../../rest/backend.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 /**
@@ -12,14 +12,14 @@ import type { ApplyResult } from '../../state/types.ts';
 export function progressOf(
   command: Command,
   result: ApplyResult,
-  tables: Pick<Tables, 'run'>,
+  stateStore: Pick<StateStore, 'run'>,
 ): RunProgress | null {
   if (!result.ok) return null;
   switch (command.type) {
     case 'run-create':
     case 'run-assign': {
       const id = command.type === 'run-create' ? command.spec.id : command.runId;
-      const spec = tables.run(id)?.spec;
+      const spec = stateStore.run(id)?.spec;
       const { assignment } = command;
       if (spec === undefined || assignment === null) return null;
       // A run with dependencies is excluded, because only part of its wait was for capacity.
@@ -31,7 +31,7 @@ export function progressOf(
     case 'run-requeue':
     case 'run-expire':
     case 'run-cancel': {
-      const run = tables.run(command.runId);
+      const run = stateStore.run(command.runId);
       if (run === undefined || !isTerminal(run) || run.spec.rivalOf !== undefined) return null;
       const seconds = run.result && run.result.executionTimeNs / 1e9;
       const { rival } = run;

@@ -4,7 +4,7 @@
 
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { Signal } from '../../lib/signal.ts';
-import type { CapacityBoard } from '../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { HEARTBEAT_MS, spacingMs } from '../../membership/pace.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { NodeStatusReporter } from './node-status.ts';
@@ -13,7 +13,7 @@ import type { NodeStatusReporter } from './node-status.ts';
 const COALESCE_MS = 50;
 export interface GossiperDependencies {
   readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest'>;
-  readonly board: CapacityBoard;
+  readonly statusCache: NodeStatusCache;
   readonly self: Pick<NodeStatusReporter, 'capacity' | 'digest'>;
   /** Raised on a change, which is then published soon. */
   readonly changed: Signal;
@@ -62,13 +62,13 @@ export class Gossiper {
   }
 
   publish(): void {
-    const { self, board, mesh, clock } = this.#deps;
+    const { self, statusCache, mesh, clock } = this.#deps;
     this.#due?.();
     this.#due = null;
     this.#publishedAtMs = clock.monotonicMs();
     this.#sequence += 1;
     const notice = { ...self.capacity(), sequence: this.#sequence };
-    board.hear(notice);
+    statusCache.hear(notice);
     mesh.publishCapacity(notice);
     this.#publishDigest();
   }

@@ -101,22 +101,22 @@ export class NodeStatusReporter {
 
   /** Null while this node isn't master. */
   digest(): ClusterDigest | null {
-    const { consensus, tables, mesh, seat, check } = this.#deps;
+    const { consensus, stateStore, mesh, seat, check } = this.#deps;
     if (!seat.master) return null;
     const { term, commitIndex } = consensus.status();
     return {
       term,
       master: mesh.id,
       commitIndex,
-      versions: tables.versions(),
-      queued: tables.queueLength,
-      running: tables.placedCount,
+      versions: stateStore.versions(),
+      queued: stateStore.queueLength,
+      running: stateStore.placedCount,
       ...(check.newest && { checksum: check.newest }),
     };
   }
 
   inspection(): Inspection {
-    const { mesh, worker, tables, host, modelKeeper, heard, rest, launcher } = this.#deps;
+    const { mesh, worker, stateStore, host, modelKeeper, heard, rest, launcher } = this.#deps;
     const { name, version } = this.#options;
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
@@ -126,8 +126,8 @@ export class NodeStatusReporter {
       held: worker.held(),
       ...(launcher.limitStatus && { limits: launcher.limitStatus }),
       digest: heard(),
-      model: { ...host.info(), current: tables.models.current, trouble: modelKeeper.trouble },
-      tables: { versions: tables.versions(), fingerprint: tables.fingerprint() },
+      model: { ...host.info(), current: stateStore.models.current, trouble: modelKeeper.trouble },
+      tables: { versions: stateStore.versions(), fingerprint: stateStore.fingerprint() },
     };
   }
 }

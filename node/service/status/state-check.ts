@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { ClusterDigest, TableChecksum } from '../../../protocols/schema/capacity.ts';
 import type { Cancel } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 
 const CHANGES = 10_000;
 const LONG_QUEUE = 5000;
@@ -20,7 +20,7 @@ export interface StateCheckOptions {
 }
 
 export interface StateCheckDependencies {
-  readonly tables: Pick<Tables, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
+  readonly stateStore: Pick<StateStore, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
   /** The last digest received, or null. */
   readonly heard: () => ClusterDigest | null;
 }
@@ -42,10 +42,10 @@ export class StateCheck {
 
   /** Call before the log is replayed, because all nodes count changes from its beginning. */
   start(): void {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     this.#stops = [
-      tables.onApplied(() => this.#applied()),
-      tables.onReplaced(() => {
+      stateStore.onApplied(() => this.#applied()),
+      stateStore.onReplaced(() => {
         this.#number = this.#due();
       }),
     ];
@@ -69,7 +69,7 @@ export class StateCheck {
   }
 
   #due(): number {
-    return Math.floor(this.#deps.tables.changes / this.#every);
+    return Math.floor(this.#deps.stateStore.changes / this.#every);
   }
 
   #applied(): void {
@@ -77,10 +77,10 @@ export class StateCheck {
     if (number === this.#number) return;
     this.#number = number;
     // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same ones.
-    const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.tables.queueLength / LONG_QUEUE)));
+    const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.stateStore.queueLength / LONG_QUEUE)));
     if (number % stride !== 0) return;
     // Skip this checksum if the previous one is still being computed. The next one will reveal any difference.
-    if (!this.#isBusy) void this.#compute(number, this.#deps.tables.snapshot());
+    if (!this.#isBusy) void this.#compute(number, this.#deps.stateStore.snapshot());
   }
 
   async #compute(number: number, state: Iterable<Uint8Array>): Promise<void> {

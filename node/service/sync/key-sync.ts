@@ -11,7 +11,7 @@ import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { KeyRing } from '../../secrets/key-ring.ts';
 import { keyIdOf } from '../../secrets/sealing.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 /** Interval of the periodic check. A key can become unused whenever a run ends. */
@@ -20,7 +20,7 @@ const RETRY: BackOffRange = { firstMs: 500, longestMs: 30_000 };
 
 export interface KeySyncDependencies {
   readonly keys: KeyRing;
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
   readonly mesh: Pick<Mesh, 'id' | 'call'>;
   readonly clock: Clock;
@@ -39,17 +39,17 @@ export class KeySync {
   }
 
   start(): void {
-    const { clock, tables, mesh } = this.#deps;
+    const { clock, stateStore, mesh } = this.#deps;
     this.#state = 'idle';
     this.#stops = [
       clock.every(PERIOD_MS, () => void this.#follow()),
-      tables.onApplied((command) => {
+      stateStore.onApplied((command) => {
         const isNews = command.type === 'cluster-key-put' || command.type === 'task-secrets';
         const isOwnAdmission =
           (command.type === 'member-put' || command.type === 'member-admit') && command.member.id === mesh.id;
         if (isNews || isOwnAdmission) this.#soon();
       }),
-      tables.onReplaced(() => this.#soon()),
+      stateStore.onReplaced(() => this.#soon()),
     ];
     void this.#follow();
   }
@@ -87,13 +87,13 @@ export class KeySync {
   }
 
   #mayHold(id: NodeId): boolean {
-    return this.#deps.tables.member(id)?.mayVote === true;
+    return this.#deps.stateStore.member(id)?.mayVote === true;
   }
 
   #missing(): KeyId[] {
-    const { tables, keys, mesh } = this.#deps;
-    if (tables.clusterKey.current === null || !this.#mayHold(mesh.id)) return [];
-    return [...keysInUse(tables)].filter((id) => keys.key(id) === null);
+    const { stateStore, keys, mesh } = this.#deps;
+    if (stateStore.clusterKey.current === null || !this.#mayHold(mesh.id)) return [];
+    return [...keysInUse(stateStore)].filter((id) => keys.key(id) === null);
   }
 
   #soon(): void {
@@ -103,15 +103,15 @@ export class KeySync {
 
   /** Never rejects. */
   async #follow(): Promise<void> {
-    const { clock, tables, keys, logger } = this.#deps;
+    const { clock, stateStore, keys, logger } = this.#deps;
     if (this.#state !== 'idle') return;
     this.#state = 'working';
     this.#retry?.();
     this.#retry = null;
     try {
       for (const id of this.#missing()) await this.#ask(id);
-      const { current } = tables.clusterKey;
-      if (current !== null) await keys.forgetOld(current, keysInUse(tables));
+      const { current } = stateStore.clusterKey;
+      if (current !== null) await keys.forgetOld(current, keysInUse(stateStore));
       this.#failures = this.#missing().length === 0 ? 0 : this.#failures + 1;
     } catch (error) {
       this.#failures += 1;
@@ -130,16 +130,16 @@ export class KeySync {
 
   /** Requests a key from the other members, starting with the master, which needs the keys to decrypt secrets. */
   async #ask(id: KeyId): Promise<void> {
-    const { tables, keys, consensus, mesh, logger } = this.#deps;
+    const { stateStore, keys, consensus, mesh, logger } = this.#deps;
     const { leader } = consensus.status();
-    const others = tables.members().filter((member) => member.mayVote && member.id !== mesh.id);
+    const others = stateStore.members().filter((member) => member.mayVote && member.id !== mesh.id);
     for (const member of others.toSorted((a, b) => Number(b.id === leader) - Number(a.id === leader))) {
       if (this.#isStopped()) return;
       const answer = await mesh.call(member.id, { type: 'cluster-key-ask', id });
       if (!answer.ok || answer.value.type !== 'cluster-key' || keyIdOf(answer.value.key) !== id) continue;
       // This node may have been removed while it waited for the response.
       if (this.#isStopped() || !this.#mayHold(mesh.id)) return;
-      await keys.keep(answer.value.key, { isOld: id !== tables.clusterKey.current });
+      await keys.keep(answer.value.key, { isOld: id !== stateStore.clusterKey.current });
       logger.info({ key: id, from: member.id }, 'cluster key received');
       return;
     }
@@ -154,15 +154,15 @@ const REFUSED: ControlResponse = {
 };
 
 /** The current key, and those that something is still sealed under. */
-function keysInUse(tables: Tables): Set<KeyId> {
+function keysInUse(stateStore: StateStore): Set<KeyId> {
   const sealed = [
-    ...tables.tasks().flatMap((task) => task.secrets),
-    ...tables.activeRuns().flatMap((run) => run.spec.secrets),
-    ...tables.webhooks.secrets(),
-    ...tables.registryLogins.all().flatMap(({ secrets }) => secrets),
-    ...tables.triggers.all().flatMap(({ secrets }) => secrets),
-    ...tables.arrays.all().flatMap(({ header }) => header.spec.secrets),
+    ...stateStore.tasks().flatMap((task) => task.secrets),
+    ...stateStore.activeRuns().flatMap((run) => run.spec.secrets),
+    ...stateStore.webhooks.secrets(),
+    ...stateStore.registryLogins.all().flatMap(({ secrets }) => secrets),
+    ...stateStore.triggers.all().flatMap(({ secrets }) => secrets),
+    ...stateStore.arrays.all().flatMap(({ header }) => header.spec.secrets),
   ].flatMap((secret) => secret.sealed?.keyId ?? []);
-  const { current } = tables.clusterKey;
+  const { current } = stateStore.clusterKey;
   return new Set(current === null ? sealed : [...sealed, current]);
 }

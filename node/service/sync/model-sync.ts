@@ -10,14 +10,14 @@ import { type ModelVersion, SHIPPED_VERSION } from '../../../protocols/schema/mo
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { Tables } from '../../state/tables.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { BlobKeeper } from '../../store/blob-keeper.ts';
 
 /** Backoff after a failure. */
 const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
 
 export interface ModelSyncDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly keeper: Pick<BlobKeeper, 'ensure'>;
   readonly shelf: Pick<BlobShelf, 'open'> & {
     /** Deletes the blob and returns false if it is corrupt. */
@@ -46,12 +46,12 @@ export class ModelSync {
   start(): void {
     this.#state = 'idle';
     this.#stops = [
-      this.#deps.tables.onApplied((command) => {
+      this.#deps.stateStore.onApplied((command) => {
         // Deferred, so that only the last of the versions in a replayed log is loaded.
         if (command.type === 'model-put' || command.type === 'model-select') this.#soon();
         if (command.type === 'profile-put') this.#warmUp();
       }),
-      this.#deps.tables.onReplaced(() => this.#soon()),
+      this.#deps.stateStore.onReplaced(() => this.#soon()),
     ];
     void this.follow();
   }
@@ -94,12 +94,12 @@ export class ModelSync {
 
   /** Any node can become the master at any time, but without profiles there is almost nothing to predict. */
   #warmUp(): void {
-    const { tables, host } = this.#deps;
-    if (tables.versions().profiles > 0) void host.warmUp();
+    const { stateStore, host } = this.#deps;
+    if (stateStore.versions().profiles > 0) void host.warmUp();
   }
 
   #wanted(): number {
-    return this.#deps.tables.models.current;
+    return this.#deps.stateStore.models.current;
   }
 
   /** A host with no loaded weights counts as having the shipped version. */
@@ -108,10 +108,10 @@ export class ModelSync {
   }
 
   async #take(version: number): Promise<Outcome<void, string>> {
-    const { host, tables, logger } = this.#deps;
+    const { host, stateStore, logger } = this.#deps;
     try {
       if (version === SHIPPED_VERSION) return outcomeOf(succeed(host.loadShipped()), host, version);
-      const model = tables.models.version(version);
+      const model = stateStore.models.version(version);
       if (!model) return fail('it is no longer known');
       const weights = await this.#weights(model);
       if (!weights) return fail('no member provided its file');

@@ -8,9 +8,9 @@ import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
 import { recordedChoice, WayPlanner } from '../../../node/master/sizing/way-planner.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { ModelPredictor } from '../../../predictor/model/model-predictor.ts';
 import { readWeights, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
@@ -53,9 +53,9 @@ export async function startCluster(
   jobs: readonly Job[],
   functions: readonly CalledFunction[] = [],
 ) {
-  const tables = new Tables();
+  const stateStore = new StateStore();
   let index = 0;
-  const commit = (command: Command) => tables.carryOut(command, ++index);
+  const commit = (command: Command) => stateStore.carryOut(command, ++index);
   for (const command of setUpCommands(server, jobs, functions, clock.nowMs()))
     assert.ok(commit(command).ok, command.type);
 
@@ -72,11 +72,11 @@ export async function startCluster(
     leases.set(byId.get(request.dispatch.runId) ?? assert.fail(), lease.value);
     return succeed({ type: 'ok' });
   };
-  const board = new CapacityBoard({ clock, logger });
+  const statusCache = new NodeStatusCache({ clock, logger });
   const gossip = (): void => {
     const capacity = describeCapacity(topologyOf(server), partitions);
     const cpus = server.domains * server.cores;
-    board.hear(
+    statusCache.hear(
       noticeOf(NODE, {
         ...capacity,
         cpus,
@@ -91,7 +91,7 @@ export async function startCluster(
   clock.every(GOSSIP_MS, gossip);
 
   const propose = async (command: Command) => succeed(commit(command));
-  const common = { self: NODE, tables, board, clock, logger, propose, call, term: () => 1 };
+  const common = { self: NODE, stateStore, statusCache, clock, logger, propose, call, term: () => 1 };
   const dispatcher = new Dispatcher({
     ...common,
     vault: emptyVault,
@@ -114,7 +114,7 @@ export async function startCluster(
 
   const runs: Pick<Policy, 'submit' | 'finish'> = {
     submit: async ({ id, program, maxSlowdown }) => {
-      const task = tables.task(program.name) ?? assert.fail();
+      const task = stateStore.task(program.name) ?? assert.fail();
       const plan = planner.plan(task, { command: null, inputSize: 1, maxSlowdown });
       const spec = specOf({
         ...{ id, taskId: task.id, inputSize: 1, createdAtMs: clock.nowMs() },

@@ -47,7 +47,7 @@ interface Hosted {
 
 export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, functions }) => {
   const cluster = await startCluster({ isEnforced: true }, server, clock, batch, functions);
-  const { tables, scheduler, partitions, dispatcher, leases, unallocated } = cluster;
+  const { stateStore, scheduler, partitions, dispatcher, leases, unallocated } = cluster;
   const random = prng(2);
   let ids = 0;
   const master = new InstanceService({
@@ -70,7 +70,7 @@ export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, fun
 
   const follow = (taskId: string): void => {
     const { sites } = hosted.get(taskId) ?? assert.fail();
-    const records = tables.instances.ofTask(taskId);
+    const records = stateStore.instances.ofTask(taskId);
     for (const [domain, own] of Map.groupBy(records, ({ assignment }) => assignment.domain)) {
       const active = own.filter(({ state }) => state === 'active');
       const [{ spec, assignment } = assert.fail()] = own;
@@ -95,7 +95,7 @@ export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, fun
       });
     }
   };
-  tables.onApplied((command) => {
+  stateStore.onApplied((command) => {
     if (command.type === 'instance-put') clock.soon(() => follow(command.instance.spec.taskId));
   });
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { eventually } from '../../support/eventually.ts';
-import { backupOf, bytesOf, tablesWithFile } from '../../unit/recovery/fixtures.ts';
+import { backupOf, bytesOf, stateWithFile } from '../../unit/recovery/fixtures.ts';
 import { Bundle, FakeNode } from './run-cli.ts';
 
 let bundle: Bundle;
@@ -20,8 +20,8 @@ before(async () => {
   bundle = new Bundle();
   folder = await mkdtemp(join(tmpdir(), 'fsched-backup-'));
   file = join(folder, 'cluster.backup');
-  const { tables, files } = tablesWithFile();
-  whole = await bytesOf(backupOf(tables, files));
+  const { stateStore, files } = stateWithFile();
+  whole = await bytesOf(backupOf(stateStore, files));
 });
 after(async () => {
   bundle[Symbol.dispose]();

@@ -9,11 +9,11 @@ import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../node/master/runs/reconciler.ts';
 import { ReportHandler } from '../../../node/master/runs/report-handler.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
 import { ClusterCapacity } from '../../../node/scheduler/capacity/cluster-capacity.ts';
 import { Gossiper } from '../../../node/service/status/gossiper.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity } from '../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { AttemptReport, Dispatch } from '../../../protocols/schema/attempt.ts';
@@ -66,7 +66,7 @@ export interface ClusterDependencies {
 }
 
 /** The log takes 4,096 members; what decides for them may be asked about more. */
-class WideTables extends Tables {
+class WideStateStore extends StateStore {
   readonly #all = new Map<string, Member>();
   #list: readonly Member[] = [];
 
@@ -90,10 +90,10 @@ export class Cluster {
   readonly gossip = { messages: 0, bytes: 0 };
   readonly #options: ClusterOptions;
   readonly #deps: ClusterDependencies;
-  readonly #tables = new WideTables();
+  readonly #stateStore = new WideStateStore();
   readonly #reconciler: Reconciler;
   readonly #desk: ReportHandler;
-  readonly #board: CapacityBoard;
+  readonly #statusCache: NodeStatusCache;
   readonly #outlook: ClusterCapacity;
   readonly #gossipers = new Map<string, Gossiper>();
   /** Of runs that aren't over. */
@@ -105,12 +105,20 @@ export class Cluster {
     this.#options = options;
     this.#deps = dependencies;
     const { clock, random } = dependencies;
-    const [tables, logger, term] = [this.#tables, silentLogger, () => TERM];
-    this.#board = new CapacityBoard({ clock, logger });
+    const [stateStore, logger, term] = [this.#stateStore, silentLogger, () => TERM];
+    this.#statusCache = new NodeStatusCache({ clock, logger });
     this.machines = new Map(options.machines.map((each) => [each.id, this.#machine(each)]));
     const [self = ''] = this.machines.keys();
     const propose = async (command: Command) => succeed(this.#commit(command));
-    const common = { tables, board: this.#board, clock, logger, term, propose, call: this.#call };
+    const common = {
+      stateStore,
+      statusCache: this.#statusCache,
+      clock,
+      logger,
+      term,
+      propose,
+      call: this.#call,
+    };
     const dispatcher = new Dispatcher({
       ...common,
       vault: emptyVault,
@@ -139,12 +147,12 @@ export class Cluster {
 
   start(): void {
     const { tasks, tenants } = this.#options;
-    this.#tables.admit([...this.machines.keys()].map((id) => memberOf(id)));
+    this.#stateStore.admit([...this.machines.keys()].map((id) => memberOf(id)));
     for (const name of tenants)
       this.#commit({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
     for (const id of tasks) this.#commit({ type: 'task-create', task: taskOf(id) });
-    this.#tables.onApplied((command) => {
-      const run = 'runId' in command ? this.#tables.run(command.runId) : undefined;
+    this.#stateStore.onApplied((command) => {
+      const run = 'runId' in command ? this.#stateStore.run(command.runId) : undefined;
       if (run !== undefined && isTerminal(run)) this.#over(run);
     });
     for (const machine of this.machines.values()) this.#gossip(machine);
@@ -216,7 +224,12 @@ export class Cluster {
   #gossip(machine: Machine): void {
     const { clock } = this.#deps;
     const gossiper = new Gossiper({
-      ...{ clock, changed: machine.changed, board: this.#board, members: () => this.machines.size },
+      ...{
+        clock,
+        changed: machine.changed,
+        statusCache: this.#statusCache,
+        members: () => this.machines.size,
+      },
       self: { capacity: () => machine.capacity(), digest: () => null },
       mesh: { publishCapacity: (notice) => this.#weigh(notice), publishDigest: () => {} },
     });
@@ -237,9 +250,9 @@ export class Cluster {
     return fail({ code: 'UNREACHABLE', message: 'nobody is there' });
   };
 
-  #commit(command: Command): ReturnType<Tables['carryOut']> {
+  #commit(command: Command): ReturnType<StateStore['carryOut']> {
     this.#applied += 1;
-    return this.#tables.carryOut(command, this.#applied);
+    return this.#stateStore.carryOut(command, this.#applied);
   }
 
   #over(run: Run): void {

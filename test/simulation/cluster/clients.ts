@@ -40,7 +40,7 @@ export class Clients {
     const beganAtMs = this.#clock.monotonicMs();
     const run = await this.#ask(node, async () => {
       const confirmed = await node.consensus.confirmLeadership();
-      return confirmed.ok ? { found: node.tables.run(runId) ?? null } : null;
+      return confirmed.ok ? { found: node.stateStore.run(runId) ?? null } : null;
     });
     if (run === null) return;
     const sight = { runId, via: node.id, beganAtMs, endedAtMs: this.#clock.monotonicMs() };

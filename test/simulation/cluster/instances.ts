@@ -118,7 +118,7 @@ export class Callers {
     return this.#nodes().every(
       (node) =>
         !waiting.has(node) &&
-        node.tables.instances.all().length === 0 &&
+        node.stateStore.instances.all().length === 0 &&
         node.handlers.alive === 0 &&
         node.capacity.runs.length === 0,
     );
@@ -143,10 +143,10 @@ export class Callers {
   }
 
   /** Counts from the records themselves, and not from the sums that the scheduler reads. */
-  #checkWays({ tables, capacity }: WholeNode): void {
-    const instances = tables.instances.all().filter(({ isAllocated }) => isAllocated);
+  #checkWays({ stateStore, capacity }: WholeNode): void {
+    const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
     const lanes = new Map(
-      tables
+      stateStore
         .activeRuns()
         .filter(isPlaced)
         .map((run) => [run.assignment?.lane ?? run.spec.id, run]),
@@ -176,12 +176,12 @@ export class Callers {
   }
 
   /** The log stays within every limit, and each node within its own copy of the log. */
-  #checkLimits({ id, tables, invocations }: WholeNode): void {
-    const counted = tables.instances.all().filter((record) => this.#mayHaveCalls(record));
+  #checkLimits({ id, stateStore, invocations }: WholeNode): void {
+    const counted = stateStore.instances.all().filter((record) => this.#mayHaveCalls(record));
     if (sumProcesses(counted.filter(({ spec }) => spec.tenant === 'red')) > TENANT_RUNS)
       this.#fail('quotas hold', 'red');
     for (const { id: taskId, maxRunning, tenant, settings } of HANDLERS) {
-      const records = tables.instances.ofTask(taskId);
+      const records = stateStore.instances.ofTask(taskId);
       if (
         sumProcesses(records.filter(({ state }) => state !== 'draining')) >
         (settings?.scaling?.maxInstances ?? 0)
@@ -204,8 +204,8 @@ export class Callers {
     }
   }
 
-  async #checkFences({ master, tables }: WholeNode): Promise<void> {
-    const instance = tables.instances.all().find(({ generation }) => generation > 1);
+  async #checkFences({ master, stateStore }: WholeNode): Promise<void> {
+    const instance = stateStore.instances.all().find(({ generation }) => generation > 1);
     if (master === null || instance === undefined) return;
     const stale = { ...fenceOf(instance), generation: instance.generation - 1 };
     const response = await master.control(instance.assignment.node, { type: 'instance-order', ...stale });

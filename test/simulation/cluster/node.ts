@@ -11,11 +11,11 @@ import type { Logger, Random } from '../../../node/lib/ports.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../node/master/master.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import { KeyRing } from '../../../node/secrets/key-ring.ts';
 import { MasterLifecycle } from '../../../node/service/master-lifecycle.ts';
 import { RunWatch } from '../../../node/service/run-watch.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { ApplyResult } from '../../../node/state/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
@@ -78,8 +78,8 @@ export interface World {
 export class WholeNode implements Listener {
   readonly id: string;
   readonly clock: NodeClock;
-  readonly tables = new Tables();
-  readonly board: CapacityBoard;
+  readonly stateStore = new StateStore();
+  readonly statusCache: NodeStatusCache;
   readonly consensus: ConsensusDriver<ApplyResult>;
   readonly programs: SimulatedPrograms;
   readonly handlers: SimulatedHandlers;
@@ -103,8 +103,8 @@ export class WholeNode implements Listener {
     this.#startedAtMs = clock.nowMs();
     this.#store = new MemoryLogStore(disk);
     this.#store.autoSync = false;
-    this.board = new CapacityBoard({ clock, logger });
-    const { tables, board } = this;
+    this.statusCache = new NodeStatusCache({ clock, logger });
+    const { stateStore, statusCache } = this;
     const dice: Random = { next: random.next, id: () => idOf(random) };
     const mesh = {
       id,
@@ -118,15 +118,15 @@ export class WholeNode implements Listener {
         store: this.#store,
         clock,
         random: dice,
-        machine: tables,
+        machine: stateStore,
         logger,
         link: { send: (to, frame) => network.frame(this, to, frame) },
         fetchPart: (...part) => fetchPart(mesh, ...part),
       },
     );
     const { consensus } = this;
-    const common = { consensus, tables, board, mesh, clock, logger };
-    const watch = new RunWatch({ tables, clock });
+    const common = { consensus, stateStore, statusCache, mesh, clock, logger };
+    const watch = new RunWatch({ stateStore, clock });
     const create = (): Master =>
       new Master(MASTER_OPTIONS, {
         ...common,
@@ -135,7 +135,11 @@ export class WholeNode implements Listener {
         images: NO_IMAGES,
         bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,
-        history: new RunHistory({ tables, shelf: { open: async () => null }, ensureBlob: async () => false }),
+        history: new RunHistory({
+          stateStore,
+          shelf: { open: async () => null },
+          ensureBlob: async () => false,
+        }),
         host: new CurveFitHost(),
         ownToken: null,
         post: async () => fail({ message: 'there is nobody outside' }),

@@ -27,17 +27,17 @@ export class ShortRuns {
     return clock.every(20, () => {
       for (const node of this.#nodes()) {
         this.#checkLanes(node);
-        if (node.master !== null && node.tables.queueLength < MAX_BACKLOG && this.#random.chance(0.03))
+        if (node.master !== null && node.stateStore.queueLength < MAX_BACKLOG && this.#random.chance(0.03))
           for (let n = 0; n < BURST; n++) node.clock.run(() => void this.#submit(node));
       }
     });
   }
 
   /** Returns the number of runs that followed another in a lane. @throws Violation */
-  judge({ tables }: WholeNode): number {
+  judge({ stateStore }: WholeNode): number {
     if (this.#violation !== null) throw this.#violation;
     const lanes = this.#accepted.flatMap((id) => {
-      const run = tables.run(id);
+      const run = stateStore.run(id);
       const stdout = run?.result?.stdout;
       const isOwn = stdout?.kind === 'inline' && stdout.data.startsWith(`${id} ${run?.attempts} `);
       const wasGivenUp = run?.state === 'lost' || (run?.state === 'failed' && run.deaths !== undefined);
@@ -56,9 +56,9 @@ export class ShortRuns {
     if (this.#random.chance(0.02)) await node.master?.cancel(answer.value.spec.id);
   }
 
-  #checkLanes({ id, tables, capacity }: WholeNode): void {
+  #checkLanes({ id, stateStore, capacity }: WholeNode): void {
     for (const domain of capacity.domains) {
-      const placed = tables
+      const placed = stateStore
         .activeRuns()
         .filter((run) => isPlaced(run) && run.assignment?.node === id && run.assignment.domain === domain.id);
       const reservations = Map.groupBy(placed, ({ spec, assignment }) => assignment?.lane ?? spec.id);

@@ -103,7 +103,7 @@ class Cluster {
       gossip: (notice) => {
         for (const node of this.#nodes.values())
           this.#clock.after(this.#random.between(1, 300), () =>
-            node.clock.run(() => node.board.hear(notice)),
+            node.clock.run(() => node.statusCache.hear(notice)),
           );
       },
       onPoison: (id) => {
@@ -178,7 +178,7 @@ class Cluster {
     if (!answer?.ok) throw new Violation('liveness', 'nobody took the run that kills');
     const { id } = answer.value.spec;
     const ended = (): Run | undefined =>
-      [...this.#nodes.values()].flatMap(({ tables }) => tables.run(id) ?? []).find(isTerminal);
+      [...this.#nodes.values()].flatMap(({ stateStore }) => stateStore.run(id) ?? []).find(isTerminal);
     await this.#until('end of the run that kills', () => ended() !== undefined, PEACE_MS);
     const { state, error, attempts } = ended() ?? {};
     this.#say(`${state} after ${attempts}: ${error}`);
@@ -193,7 +193,7 @@ class Cluster {
     const givenUp = new Set<string>();
     let [repeated, raced, overtaken] = [0, 0, 0];
     for (const runId of new Set(history.accepted.map((acceptance) => acceptance.runId))) {
-      const run = node.tables.run(runId);
+      const run = node.stateStore.run(runId);
       repeated += (run?.attempts ?? 1) - 1;
       raced += run?.rival === undefined ? 0 : 1;
       overtaken += run?.rival?.beaten === undefined ? 0 : 1;
@@ -213,7 +213,7 @@ class Cluster {
           property !== 'every run ends well' || ![...givenUp].some((id) => message.includes(id)),
       );
     if (violation !== undefined) throw violation;
-    const fingerprints = new Set([...this.#nodes.values()].map(({ tables }) => tables.fingerprint()));
+    const fingerprints = new Set([...this.#nodes.values()].map(({ stateStore }) => stateStore.fingerprint()));
     if (fingerprints.size > 1) throw new Violation('tables are equal', [...fingerprints].join(' '));
     const accepted = history.accepted.length;
     return {
@@ -232,7 +232,7 @@ class Cluster {
   #isIdle(): boolean {
     const nodes = [...this.#nodes.values()];
     const applied = new Set(nodes.map(({ consensus }) => consensus.status().appliedIndex));
-    return applied.size === 1 && nodes.every(({ tables }) => tables.activeRuns().length === 0);
+    return applied.size === 1 && nodes.every(({ stateStore }) => stateStore.activeRuns().length === 0);
   }
 
   async #harm(): Promise<void> {

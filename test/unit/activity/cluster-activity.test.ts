@@ -14,7 +14,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { memberOf, peerId } from '../../builders/nouns.ts';
-import { assignment, spec, TASK, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };
 const OWN: CallCache = { class: 'guaranteed', ways: 4, mask: 0x3c, enforcement: 'enforced' };
@@ -31,7 +31,7 @@ const processOf = (id: string, task: Task, cache = SHARED): HostedProcess => ({
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'ok' : answer.error.code);
 
 function setUp(level = 4) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const time = { ms: 1_000_000 };
   const nodeOf = (name: string) => {
     const node = {
@@ -69,7 +69,7 @@ function setUp(level = 4) {
       },
     };
     const response = answerActivity(request, {
-      tables,
+      stateStore,
       stats: node.stats,
       hosted,
       clock: { nowMs: () => time.ms },
@@ -91,7 +91,7 @@ function setUp(level = 4) {
     c,
     time,
     record,
-    activity: new ClusterActivity({ tables, mesh: { call }, clock: { nowMs: () => time.ms } }),
+    activity: new ClusterActivity({ stateStore, mesh: { call }, clock: { nowMs: () => time.ms } }),
   };
 }
 

@@ -47,10 +47,10 @@ test('records, pages, filters and totals are the same after archiving and a snap
   };
   const before = await read(rig);
   await rig.tick();
-  assert.ok(rig.tables.finishedSize.count <= 100);
-  assert.equal(rig.tables.archive.runCount + rig.tables.finishedSize.count, 1150);
-  const tables = throughSnapshot(rig.tables);
-  assert.deepEqual(await read({ tables, ...memoryArchive(tables, rig.blobs) }), before);
+  assert.ok(rig.stateStore.finishedSize.count <= 100);
+  assert.equal(rig.stateStore.archive.runCount + rig.stateStore.finishedSize.count, 1150);
+  const stateStore = throughSnapshot(rig.stateStore);
+  assert.deepEqual(await read({ stateStore, ...memoryArchive(stateStore, rig.blobs) }), before);
 });
 
 test('ids with the same hash are told apart', async () => {
@@ -79,43 +79,43 @@ test('an unreadable segment is an error, and never frees an idempotency key', as
 });
 
 test('without a quorum for the segment, runs stay in memory and admission pushes back', async () => {
-  const { end, tick, hooks, archiver, tables } = setUp({ runsInMemory: 1 });
+  const { end, tick, hooks, archiver, stateStore } = setUp({ runsInMemory: 1 });
   hooks.replicate = async () => fail({ code: 'UNAVAILABLE', message: 'disk full' });
   for (const id of 'abcdefghij') end(id);
   await tick();
-  assert.deepEqual([tables.finishedSize.count, archiver.backpressure], [10, null]);
+  assert.deepEqual([stateStore.finishedSize.count, archiver.backpressure], [10, null]);
   end('k');
   assert.match(archiver.backpressure ?? '', /cannot be archived: disk full/);
   hooks.replicate = async () => succeed(undefined);
   await tick();
-  assert.deepEqual([tables.archive.runCount, archiver.trouble], [11, null]);
+  assert.deepEqual([stateStore.archive.runCount, archiver.trouble], [11, null]);
 });
 
 test('a late result that arrives while its run is being archived is kept', async () => {
-  const { start, apply, tick, hooks, history, tables } = setUp();
+  const { start, apply, tick, hooks, history, stateStore } = setUp();
   start('a');
   apply({ type: 'run-cancel', runId: 'a', atMs: 0 });
   hooks.beforeApply = () =>
     apply({ type: 'run-result', runId: 'a', term: 1, attempt: 1, result: resultOf({ exitStatus: 143 }) });
   await tick(60_000);
   await tick();
-  assert.equal(tables.run('a'), undefined);
+  assert.equal(stateStore.run('a'), undefined);
   assert.equal((await history.run('a'))?.result?.exitStatus, 143);
 });
 
 test('archived files count for the quota until they are deleted', async () => {
-  const { end, tick, writer, history, tables } = setUp();
+  const { end, tick, writer, history, stateStore } = setUp();
   end('a', { outputs: ['out'] }, { files: [FILE] });
   end('b');
   await tick();
-  assert.equal(storedBytes(tables, 'default'), TASK.size + FILE.size);
+  assert.equal(storedBytes(stateStore, 'default'), TASK.size + FILE.size);
   assert.ok((await writer.deleteOutputs('a')).ok);
-  assert.equal(storedBytes(tables, 'default'), TASK.size);
-  assert.deepEqual([(await history.run('a'))?.filesDeleted, tables.archive.runCount], [true, 2]);
+  assert.equal(storedBytes(stateStore, 'default'), TASK.size);
+  assert.deepEqual([(await history.run('a'))?.filesDeleted, stateStore.archive.runCount], [true, 2]);
 });
 
 test('garbage collection keeps the blobs of archived runs until they expire', async () => {
-  const { end, tick, tables, blobs, shelf, clock, options } = setUp();
+  const { end, tick, stateStore, blobs, shelf, clock, options } = setUp();
   const stdout = blobOutput('1', 20_000);
   const garbage = '2'.repeat(64);
   for (const sha256 of [stdout.sha256, FILE.sha256, garbage]) blobs.set(sha256, new Uint8Array());
@@ -127,7 +127,7 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
   const keeper = new BlobKeeper(
     { maxBytes: 1 },
     {
-      ...{ self: 'self', tables, clock, logger: silentLogger, caughtUp: () => true },
+      ...{ self: 'self', stateStore, clock, logger: silentLogger, caughtUp: () => true },
       shelf: { ...shelf, has, looksWhole: has, list, remove: async (sha256) => blobs.delete(sha256) },
       mesh: { peers: () => [], fetchBlob: () => assert.fail('there are no peers') },
       configuration: () => ({ voters: ['self'], learners: [] }),
@@ -144,12 +144,12 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
 });
 
 test('outputs of archived runs do not use up the allowance for uncommitted pushes', async () => {
-  const { end, tables, clock } = setUp();
+  const { end, stateStore, clock } = setUp();
   const gate = new PushIntake(
     { maxBytes: 100 },
     { keeper: { named: () => new Set() }, isMaster: async () => true, clock },
   );
-  tables.onApplied((command) => gate.committed(resultBlobs(command)));
+  stateStore.onApplied((command) => gate.committed(resultBlobs(command)));
   for (const digit of '123456') {
     const stdout = blobOutput(digit, 100);
     assert.equal(await gate.refuse('master', stdout.sha256, 100), null);

@@ -6,13 +6,13 @@ import { RunOutput } from '../../../node/service/run-output.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 import { blobOutput, throughSnapshot } from './rig.ts';
 
 const stderr = blobOutput('e', 5000);
 
 function afterThreeAttempts(level: number) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const retry = { times: 1, backoffMs: 0, exits: null, timeouts: false };
   apply({ type: 'run-create', spec: spec('r', { retry }), assignment: assignment() });
   apply({ type: 'feature-level', level, members: [] });
@@ -21,13 +21,13 @@ function afterThreeAttempts(level: number) {
   apply({ type: 'run-requeue', runId: 'r', attempt: 2, reason: `x${'😀'.repeat(2000)}`, atMs: 3000 });
   apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 3 }) });
   apply(finish('r', 3));
-  return throughSnapshot(tables);
+  return throughSnapshot(stateStore);
 }
 
 test('failed and lost attempts keep their outcome and their blobs', () => {
-  const tables = afterThreeAttempts(2);
+  const stateStore = afterThreeAttempts(2);
   assert.deepEqual(
-    tables
+    stateStore
       .run('r')
       ?.earlierAttempts?.map(({ attempt, node, state, result }) => [
         attempt,
@@ -40,7 +40,7 @@ test('failed and lost attempts keep their outcome and their blobs', () => {
       [2, 'node-b', 'lost', undefined],
     ],
   );
-  assert.ok([...tables.blobs()].some(({ sha256 }) => sha256 === stderr.sha256));
+  assert.ok([...stateStore.blobs()].some(({ sha256 }) => sha256 === stderr.sha256));
 });
 
 test('level 1 records nothing that released nodes do not', () => {

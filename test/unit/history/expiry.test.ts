@@ -12,7 +12,7 @@ for (const [where, runsInMemory] of [
 ] as const)
   describe(`retention ${where}`, () => {
     test('each tenant has its own count, and inherits an override from its parent', async () => {
-      const { end, tick, kept, options, apply, tables } = setUp({ runsInMemory });
+      const { end, tick, kept, options, apply, stateStore } = setUp({ runsInMemory });
       apply({
         type: 'tenant-put',
         tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, retention: { runs: 3 }, createdAtMs: 0 },
@@ -23,7 +23,7 @@ for (const [where, runsInMemory] of [
       options.keepRuns = 2;
       await tick();
       assert.equal(await kept('abcdewxyz'), 'dexyz');
-      assert.equal(throughSnapshot(tables).archive.expiredIn('w'), 'acme.web');
+      assert.equal(throughSnapshot(stateStore).archive.expiredIn('w'), 'acme.web');
     });
 
     test('by age', async () => {
@@ -67,13 +67,13 @@ for (const [where, runsInMemory] of [
   });
 
 test('a webhook keeps more pending events than one snapshot row holds', async () => {
-  const { tables, apply, tick } = setUp({ keepRuns: 1 });
+  const { stateStore, apply, tick } = setUp({ keepRuns: 1 });
   apply({ type: 'webhook-put', webhook: webhookOf('hook') });
   for (let index = 0; index <= MAX_PENDING_EVENTS; index += 1) {
-    tables.carryOut({ type: 'run-create', spec: spec(`r${index}`), assignment: null }, 0);
-    tables.carryOut({ type: 'run-cancel', runId: `r${index}`, atMs: 0 }, 0);
+    stateStore.carryOut({ type: 'run-create', spec: spec(`r${index}`), assignment: null }, 0);
+    stateStore.carryOut({ type: 'run-cancel', runId: `r${index}`, atMs: 0 }, 0);
   }
   await tick();
-  assert.equal(tables.archive.runCount, MAX_PENDING_EVENTS + 1);
-  assert.equal(throughSnapshot(tables).webhooks.all()[0]?.pending.length, MAX_PENDING_EVENTS + 1);
+  assert.equal(stateStore.archive.runCount, MAX_PENDING_EVENTS + 1);
+  assert.equal(throughSnapshot(stateStore).webhooks.all()[0]?.pending.length, MAX_PENDING_EVENTS + 1);
 });

@@ -3,18 +3,18 @@ import { test } from 'node:test';
 import { BlockedRuns } from '../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 import { setUp, throughSnapshot } from './rig.ts';
 
 const after = { runId: 'p', succeeded: true };
 
 test('a parent outlives archiving and expiry until its child finishes', async () => {
-  const { start, end, tick, tables, writer } = setUp({ keepRunsFor: 60_000 });
+  const { start, end, tick, stateStore, writer } = setUp({ keepRunsFor: 60_000 });
   end('p', {}, { exitStatus: 1 });
   start('c', { inputs: [{ name: 'in', runId: 'p', output: null }] });
   await tick();
   await tick(60_000);
-  assert.equal(throughSnapshot(tables).run('p')?.state, 'failed');
+  assert.equal(throughSnapshot(stateStore).run('p')?.state, 'failed');
   end('c');
   await tick();
   const held = await writer.holdParents({ after });
@@ -23,7 +23,7 @@ test('a parent outlives archiving and expiry until its child finishes', async ()
 });
 
 test('a submission gets a parent whose archiving is already proposed', async () => {
-  const { end, tick, tables, writer, hooks } = setUp();
+  const { end, tick, stateStore, writer, hooks } = setUp();
   end('p');
   let holding: ReturnType<typeof writer.holdParents> | undefined;
   hooks.beforeApply = () => {
@@ -33,26 +33,26 @@ test('a submission gets a parent whose archiving is already proposed', async () 
   const held = await holding;
   assert.ok(held?.ok);
   await tick();
-  assert.equal(tables.run('p')?.state, 'succeeded');
+  assert.equal(stateStore.run('p')?.state, 'succeeded');
   held.value?.[Symbol.dispose]();
   await tick();
-  assert.equal(tables.run('p'), undefined);
+  assert.equal(stateStore.run('p'), undefined);
 });
 
 test('at level 1, an evicted parent counts as succeeded only for a master that saw it succeed', () => {
-  const { tables, apply } = tablesWithTask({ keptFinishedRuns: 1 });
+  const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 1 });
   for (const id of 'pq') apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
   apply({ type: 'run-create', spec: spec('c', { after: { ...after, others: ['q'] } }), assignment: null });
   const ready: string[] = [];
   const newMaster = (): BlockedRuns => {
     const deferred = new BlockedRuns({
-      tables,
+      stateStore,
       clock: new FakeClock(),
       propose: async (command) => succeed(apply(command)),
       holds: () => null,
       onReady: (run) => ready.push(run.spec.id),
     });
-    assert.ok(deferred.take(tables.run('c') ?? assert.fail()));
+    assert.ok(deferred.take(stateStore.run('c') ?? assert.fail()));
     return deferred;
   };
   const witness = newMaster();
@@ -62,5 +62,5 @@ test('at level 1, an evicted parent counts as succeeded only for a master that s
   }
   assert.deepEqual(ready, ['c']);
   newMaster();
-  assert.match(tables.run('c')?.error ?? '', /parent run p has expired/);
+  assert.match(stateStore.run('c')?.error ?? '', /parent run p has expired/);
 });

@@ -1,20 +1,20 @@
 /** Tables at feature level 2, with an archiver that tests drive by hand. */
 import assert from 'node:assert/strict';
 import { Archiver, type ArchiverOptions } from '../../../node/master/archive/archiver.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { memoryArchive } from '../../support/memory-archive.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 
 export function setUp(changes: Partial<ArchiverOptions> = {}) {
-  const { tables, apply } = tablesWithTask({ keptFinishedRuns: 2 });
+  const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
   apply({ type: 'feature-level', level: 2, members: [] });
   const clock = new FakeClock();
-  const archive = memoryArchive(tables);
+  const archive = memoryArchive(stateStore);
   const options = { keepRuns: null, keepRunsFor: null, keepRunsBytes: null, runsInMemory: 0, ...changes };
-  const archiver = new Archiver(options, { ...archive, tables, clock, logger: silentLogger });
+  const archiver = new Archiver(options, { ...archive, stateStore, clock, logger: silentLogger });
   const start = (id: string, own: Partial<RunSpec> = {}) =>
     apply({ type: 'run-create', spec: spec(id, own), assignment: assignment() });
   const end = (id: string, own: Partial<RunSpec> = {}, result: Partial<RunResult> = {}): void => {
@@ -32,15 +32,15 @@ export function setUp(changes: Partial<ArchiverOptions> = {}) {
     assert.ok(results.every(({ status }) => status !== 'unknown'));
     return results.map((each) => (each.status === 'found' ? each.run.spec.id : '')).join('');
   };
-  return { ...archive, tables, apply, clock, options, archiver, start, end, tick, kept };
+  return { ...archive, stateStore, apply, clock, options, archiver, start, end, tick, kept };
 }
 
-export function throughSnapshot(tables: Tables): Tables {
-  const copy = new Tables();
+export function throughSnapshot(stateStore: StateStore): StateStore {
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
-  assert.equal(copy.fingerprint(), tables.fingerprint());
+  assert.equal(copy.fingerprint(), stateStore.fingerprint());
   return copy;
 }
 

@@ -20,7 +20,7 @@ test('a search gives the same pages before and after archiving, within the tenan
   const filter = { search: ` XA ${TASK.name}@1`, within: 'default', limit: 2 };
   for (const isArchived of [false, true]) {
     if (isArchived) await rig.tick();
-    assert.equal(rig.tables.archive.segments.length > 0, isArchived);
+    assert.equal(rig.stateStore.archive.segments.length > 0, isArchived);
     const first = await find(rig, filter);
     const second = await find(rig, { ...filter, after: first.next });
     assert.deepEqual([first.ids, second.ids, second.total, second.next], [['xa3', 'xa2'], ['xa1'], 3, null]);

@@ -5,13 +5,13 @@ import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { aliasOf } from '../../builders/nouns.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 import { cluster } from './fixture.ts';
 
 const versionsOf = (task: Task): Task[] => [1, 2, 3].map((n) => ({ ...task, id: `f${n}` }));
 
 function resolverWith(alias: Alias) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level: 4, members: [] });
   for (const task of versionsOf(handlerTask('f')))
     apply({
@@ -20,7 +20,7 @@ function resolverWith(alias: Alias) {
     });
   assert.ok(apply({ type: 'alias-put', alias, replaces: null }).ok);
   const random = { next: () => 0 };
-  const resolver = new Resolver({ tables, random });
+  const resolver = new Resolver({ stateStore, random });
   return (reference: string, draw = 0) => {
     random.next = () => draw;
     const answer = resolver.resolve(reference, 'default');

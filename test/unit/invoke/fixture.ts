@@ -29,14 +29,14 @@ export const MIB = 1024 ** 2;
 export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL } = {}) {
   const notices = ids.map((id) => ({ ...notice(id, 16, cpus), platforms: { python: 'p' } }));
   const world = setUp({ queueLimit: 1000, nodes: notices });
-  const { tables, apply, clock, scheduler, board } = world;
+  const { stateStore, apply, clock, scheduler, statusCache } = world;
   apply({ type: 'feature-level', level, members: ids });
   for (const task of tasks) apply({ type: 'task-create', task });
   /** Nodes that the master no longer hears. */
   const silent = new Set<string>();
   clock.every(1000, () => {
     for (const each of notices)
-      if (!silent.has(each.node)) board.hear({ ...each, sequence: clock.monotonicMs() });
+      if (!silent.has(each.node)) statusCache.hear({ ...each, sequence: clock.monotonicMs() });
   });
   const state = { hasMaster: true, commits: 0, running: 0, peak: 0, started: 0, ids: 0 };
   const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
@@ -49,7 +49,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
     launched.filter((each) => each.process.state !== 'ended' && each.node === (node ?? each.node)).length;
   const random = { next: () => 0, id: () => `i${++state.ids}` };
   const master = new InstanceService({
-    ...{ tables, clock, logger, random, board, scheduler, demands: scheduler.demands },
+    ...{ stateStore, clock, logger, random, statusCache, scheduler, demands: scheduler.demands },
     propose: async (command) => {
       await pause(clock, 2);
       if (command.type !== 'call-usage') state.commits += 1;
@@ -69,7 +69,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
     awaitsBuild: () => null,
     dispatcher: {
       orderFor: ({ id, taskId, needs }) => {
-        const scaling = tables.task(taskId)?.settings?.scaling;
+        const scaling = stateStore.task(taskId)?.settings?.scaling;
         const limit = needs?.cpus !== undefined && { cpuLimit: needs.cpus };
         return succeed(
           dispatchOf({
@@ -136,7 +136,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
     const call: Mesh['call'] = async (_to, request) =>
       succeed(await master.answer(id, request as Parameters<typeof master.answer>[1]));
     return new Invocations({
-      ...{ tables, clock, random, logger, sites },
+      ...{ stateStore, clock, random, logger, sites },
       mesh: { id, call, invoke: (to, ...rest) => (nodes[ids.indexOf(to)] as Invocations).serve(...rest) },
       leader: () => (state.hasMaster ? NODE_A : null),
       staleMs: () => (state.hasMaster ? 0 : null),
@@ -181,8 +181,8 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
       type: 'tenant-put',
       tenant: { name, weight, limits: { ...NO_LIMITS, ...limits }, createdAtMs: 1 },
     });
-  const states = () => tables.instances.all().map((each) => each.state);
-  const budget = () => tables.instances.all().reduce((sum, each) => sum + processesOf(each), 0);
+  const states = () => stateStore.instances.all().map((each) => each.state);
+  const budget = () => stateStore.instances.all().reduce((sum, each) => sum + processesOf(each), 0);
   return {
     ...{ ...world, state, machine, faults, bodies, silent, master, nodes, launched },
     ...{ alive, call, burst, load, pass, within, tenant, states, budget },

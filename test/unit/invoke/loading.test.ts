@@ -34,19 +34,19 @@ function setUp(live: Task) {
 
 test('under load, the new version has its processes before it gets a call', async () => {
   const f = handlerTask('f');
-  const { load, pass, within, stage, commit, processesOfNext, machine, tables } = setUp(f);
+  const { load, pass, within, stage, commit, processesOfNext, machine, stateStore } = setUp(f);
   const outcomes = load(f, 12);
   await pass(5_000);
   machine.loadMs = 700;
   assert.deepEqual(await within(5_000, stage()), { type: 'loaded' });
   const loaded = processesOfNext().length;
   assert.ok(loaded >= 12, `${loaded}`);
-  assert.equal(tables.taskNamed('f')?.id, 'f');
+  assert.equal(stateStore.taskNamed('f')?.id, 'f');
   commit();
   const before = outcomes.length;
   await pass(1_050);
   assert.ok(outcomes.length - before >= 120, `${outcomes.length - before}`);
-  assert.deepEqual([[...new Set(outcomes)], tables.taskNamed('f')?.id], [['value'], 'next']);
+  assert.deepEqual([[...new Set(outcomes)], stateStore.taskNamed('f')?.id], [['value'], 'next']);
 });
 
 test('a quiet function is loaded once, and that process takes the first call', async () => {

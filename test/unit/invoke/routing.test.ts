@@ -105,13 +105,13 @@ test('a stuck call outlasts a plain deletion, and ends with a forced one, its te
 });
 
 test('calls that wait for a deleted version go to the previous one', async () => {
-  const { call, within, pass, apply, tables } = cluster([f, { ...f, id: 'f2' }]);
+  const { call, within, pass, apply, stateStore } = cluster([f, { ...f, id: 'f2' }]);
   const calls = Promise.all([call(f, 500), call(f, 500), call(f, 500, 1)]);
   await pass(100);
   apply({ type: 'task-delete', taskId: 'f2', atMs: 1, keepsVersions: true });
   assert.deepEqual(await within(3000, calls), Array(3).fill('value'));
   assert.deepEqual(
-    tables.instances.all().map(({ spec }) => spec.taskId),
+    stateStore.instances.all().map(({ spec }) => spec.taskId),
     ['f'],
   );
 });

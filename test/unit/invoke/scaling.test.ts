@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
@@ -60,8 +60,8 @@ test('the minimum is loaded in advance on different nodes, and outlasts the idle
 
 test("a lost node's budget moves to another node", async () => {
   const f = handlerTask('f', { maxInstances: 1 });
-  const { call, within, pass, silent, tables } = cluster([f]);
-  const nodes = () => tables.instances.all().map(({ assignment }) => assignment.node);
+  const { call, within, pass, silent, stateStore } = cluster([f]);
+  const nodes = () => stateStore.instances.all().map(({ assignment }) => assignment.node);
   await within(100, call(f));
   assert.deepEqual(nodes(), [NODE_A]);
   silent.add(NODE_A);
@@ -85,13 +85,13 @@ test('a quota that is not reached changes nothing', async () => {
 
 test('unused budget gives way under a quota: to more functions than it allows, and to runs', async () => {
   const tasks = Array.from({ length: 6 }, (_, at) => handlerTask(`f${at}`));
-  const { call, within, pass, tenant, scheduler, tables, launched } = cluster(tasks, ONE_CPU);
+  const { call, within, pass, tenant, scheduler, stateStore, launched } = cluster(tasks, ONE_CPU);
   tenant('default', { runs: 2 });
   for (const task of [...tasks, ...tasks]) assert.equal(await within(1600, call(task)), 'value');
   assert.equal(launched.length, 6);
   await scheduler.admit(spec('r'));
   await pass(1000);
-  assert.equal(tables.run('r')?.state, 'assigned');
+  assert.equal(stateStore.run('r')?.state, 'assigned');
 });
 
 test('a quota that is set during a burst bounds the calls', async () => {
@@ -108,13 +108,13 @@ test('a quota that is set during a burst bounds the calls', async () => {
 
 test('before every member is upgraded, the log gets only records that an older node understands', async () => {
   const [f, g] = [handlerTask('f'), { ...handlerTask('g'), maxRunning: 1 }];
-  const { burst, within, tables, apply, pass } = cluster([f, g], { level: 3 });
+  const { burst, within, stateStore, apply, pass } = cluster([f, g], { level: 3 });
   assert.deepEqual(await within(1500, Promise.all([burst(f, 10, 1000), burst(g, 2, 10)])), [
     ['value'],
     ['value'],
   ]);
   const shapes = () =>
-    tables.instances
+    stateStore.instances
       .all()
       .map((each) => `${each.spec.taskId} ${each.processes} ${each.isAllocated}`)
       .sort();
@@ -153,17 +153,17 @@ test('a function is served while runs occupy every CPU', async () => {
 
 test('a busy function with reserved CPU and a backlog of runs take turns', async () => {
   const f = { ...reserving(handlerTask('f')), maxRunning: 1 };
-  const { load, pass, scheduler, tables, apply, clock } = cluster([f], ONE_CPU);
+  const { load, pass, scheduler, stateStore, apply, clock } = cluster([f], ONE_CPU);
   for (let each = 0; each < 200; each++) await scheduler.admit(spec(`r${each}`));
   clock.every(100, () => {
-    const run = tables.activeRuns().find(({ state }) => state === 'assigned');
+    const run = stateStore.activeRuns().find(({ state }) => state === 'assigned');
     if (run !== undefined) apply(finish(run.spec.id));
   });
   const outcomes = load(f, 2);
   await pass(12_000);
   assert.ok(
-    outcomes.length > 20 && tables.queueLength < 185,
-    `${outcomes.length} calls, ${tables.queueLength} queued`,
+    outcomes.length > 20 && stateStore.queueLength < 185,
+    `${outcomes.length} calls, ${stateStore.queueLength} queued`,
   );
 });
 
@@ -182,11 +182,11 @@ test('tenants share a scarce CPU by weight', async () => {
 
 test('calls stop once the daily quota is used, and each is counted once', async () => {
   const f = { ...handlerTask('f'), tenant: 'a' };
-  const { load, pass, tenant, tables } = cluster([f]);
+  const { load, pass, tenant, stateStore } = cluster([f]);
   tenant('a', { waySecondsPerDay: 24 });
   const outcomes = load(f, 1);
   await pass(21_000);
-  const { calls, wayMs } = tables.tenants.account('a') ?? assert.fail();
+  const { calls, wayMs } = stateStore.tenants.account('a') ?? assert.fail();
   assert.deepEqual(
     [outcomes.at(-1), calls, wayMs],
     ['QUEUE_FULL', outcomes.length - 1, 2 * 100 * Number(calls)],
@@ -197,9 +197,9 @@ test('calls stop once the daily quota is used, and each is counted once', async 
 
 test('stale generations and other nodes are refused, and a snapshot restores the allocation', async () => {
   const f = reserving(handlerTask('f'));
-  const { call, within, tables, apply, master } = cluster([f], ONE_CPU);
+  const { call, within, stateStore, apply, master } = cluster([f], ONE_CPU);
   await within(100, call(f));
-  const instance = tables.instances.all()[0] ?? assert.fail();
+  const instance = stateStore.instances.all()[0] ?? assert.fail();
   const fence = fenceOf(instance);
   assert.equal((await master.answer(NODE_B, { type: 'instance-order', ...fence })).type, 'refused');
   assert.equal(
@@ -208,12 +208,12 @@ test('stale generations and other nodes are refused, and a snapshot restores the
   );
   assert.equal(apply({ type: 'instance-put', instance, atMs: 1 }).ok, false);
   assert.equal(apply({ type: 'instance-remove', ...fence, generation: 2, atMs: 1 }).ok, false);
-  const restored = new Tables();
+  const restored = new StateStore();
   const restoration = restored.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
   assert.deepEqual(
     [restored.fingerprint(), restored.instances.allocated.on(NODE_A).get(0)?.ways],
-    [tables.fingerprint(), 2],
+    [stateStore.fingerprint(), 2],
   );
 });

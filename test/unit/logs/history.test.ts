@@ -14,7 +14,7 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 const [f, g] = [handlerTask('f'), handlerTask('g')];
 const HOUR_MS = 3_600_000;
@@ -24,7 +24,7 @@ async function setUp(t: TestContext) {
   const root = await mkdtemp(join(tmpdir(), 'fsched-logs-'));
   t.after(() => rm(root, { recursive: true }));
   const directory = join(root, 'logs');
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const task of [f, g]) apply({ type: 'task-create', task });
   const state = { ms: Date.now(), isCurrent: true, hasRoom: true, msPerLook: 0 };
   const retention = { keepLogsFor: 24 * HOUR_MS, keepLogsBytes: 1024 ** 2 };
@@ -41,7 +41,7 @@ async function setUp(t: TestContext) {
   };
   const start = async () => {
     const history = new FunctionHistory(directory, retention, {
-      ...{ tables, clock, random: systemRandom, logger: silentLogger, exporter: null },
+      ...{ stateStore, clock, random: systemRandom, logger: silentLogger, exporter: null },
       isCurrent: () => state.isCurrent,
       hasRoom: () => state.hasRoom,
     });

@@ -4,19 +4,19 @@ import { test } from 'node:test';
 import { FileService } from '../../../node/master/files/file-service.ts';
 import { OutputIntake } from '../../../node/master/files/output-intake.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { memoryArchive } from '../../support/memory-archive.ts';
-import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 
 const blob = (digit: number) => ({ sha256: String(digit).repeat(64), size: 60 });
 
 function setUp(level = 2) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   apply({
     type: 'tenant-put',
@@ -24,10 +24,10 @@ function setUp(level = 2) {
   });
   const cluster = { hasQuorum: true, uploads: 0 };
   const dependencies = {
-    ...memoryArchive(tables),
-    tables,
+    ...memoryArchive(stateStore),
+    stateStore,
     clock: new FakeClock(),
-    board: { get: () => undefined },
+    statusCache: { get: () => undefined },
     mesh: { fetchBlob: () => assert.fail() },
     shelf: {
       ingest: async () => succeed(blob(++cluster.uploads)),
@@ -48,16 +48,16 @@ function setUp(level = 2) {
 
 test('an upload needs the feature level and a quorum, and concurrent uploads share the quota', async () => {
   assert.equal(await setUp(1).upload('small'), 'CONFLICT');
-  const { upload, cluster, tables } = setUp();
+  const { upload, cluster, stateStore } = setUp();
   cluster.hasQuorum = false;
-  assert.deepEqual([await upload('small'), tables.files.all()], ['UNAVAILABLE', []]);
+  assert.deepEqual([await upload('small'), stateStore.files.all()], ['UNAVAILABLE', []]);
   cluster.hasQuorum = true;
   assert.deepEqual(await Promise.all([upload('small'), upload('small')]), ['ok', 'TOO_LARGE']);
 });
 
 test('an expired upload is retained for its run, and outputs and values survive a snapshot', async () => {
-  const { upload, files, tables, apply, clock } = setUp();
-  const retained = (from: Tables) =>
+  const { upload, files, stateStore, apply, clock } = setUp();
+  const retained = (from: StateStore) =>
     [...from.blobs()]
       .map(({ sha256 }) => sha256[0])
       .sort()
@@ -70,17 +70,17 @@ test('an expired upload is retained for its run, and outputs and values survive 
     assignment: assignment(),
   });
   clock.advance(UPLOAD_RETENTION_MS);
-  assert.equal(tables.files.all().length, 1);
+  assert.equal(stateStore.files.all().length, 1);
   clock.advance(600_000);
-  assert.deepEqual([tables.files.all(), retained(tables)], [[], '1a']);
+  assert.deepEqual([stateStore.files.all(), retained(stateStore)], [[], '1a']);
 
   await upload('default');
   apply(finish('r', 1, 1, { files: [{ name: 'out', ...blob(3) }], value: blob(4) }));
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoring = copy.restore();
-  for (const chunk of tables.snapshot()) restoring.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoring.take(chunk);
   restoring.finish();
-  assert.deepEqual([retained(copy), copy.fingerprint()], ['234a', tables.fingerprint()]);
+  assert.deepEqual([retained(copy), copy.fingerprint()], ['234a', stateStore.fingerprint()]);
 });
 
 test('outputs are accepted only as declared and at a quorum; a lasting failure ends the run', async () => {

@@ -5,10 +5,10 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { apiTokenOf, scheduleOf, webhookOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 test('deleting a tenant removes its tokens, schedules and webhooks, and no others', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const tenant of ['red', 'blue']) {
     apply({ type: 'tenant-put', tenant: { name: tenant, weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
     apply({ type: 'api-token-put', token: apiTokenOf(tenant, { tenant }), replaces: null });
@@ -16,17 +16,17 @@ test('deleting a tenant removes its tokens, schedules and webhooks, and no other
     apply({ type: 'webhook-put', webhook: webhookOf(tenant, { tenant }) });
   }
   const service = new TenantService({
-    tables,
-    board: { get: () => undefined },
+    stateStore,
+    statusCache: { get: () => undefined },
     clock: new FakeClock(),
     scheduler: { has: () => assert.fail() },
     propose: async (command) => succeed(apply(command)),
   });
   assert.ok((await service.delete('red')).ok);
   const left = [
-    ...tables.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null),
-    ...tables.schedules.all().map(({ schedule }) => schedule),
-    ...tables.webhooks.all().map(({ webhook }) => webhook),
+    ...stateStore.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null),
+    ...stateStore.schedules.all().map(({ schedule }) => schedule),
+    ...stateStore.webhooks.all().map(({ webhook }) => webhook),
   ];
   assert.deepEqual(
     left.map(({ tenant }) => tenant),

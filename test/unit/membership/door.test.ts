@@ -10,23 +10,23 @@ import { joinTokenOf, memberOf, peerId } from '../../builders/nouns.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 const [STRANGER, MEMBER] = [peerId('stranger'), peerId('member')];
 const TOKEN = 'the join token of a cluster';
 const ID = tokenId(TOKEN);
 
 function setUp({ own = null, ready = true }: { own?: string | null; ready?: boolean } = {}) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const door = new Door({ token: own }, { tables, caughtUp: () => ready, clock });
+  const door = new Door({ token: own }, { stateStore, caughtUp: () => ready, clock });
   apply({ type: 'member-put', member: memberOf(MEMBER) });
   const put = (
     token: string,
     changes: Parameters<typeof joinTokenOf>[1] = {},
     replaces: string | null = null,
   ) => apply({ type: 'join-token-put', token: joinTokenOf(token, changes), replaces });
-  return { tables, apply, clock, door, put };
+  return { stateStore, apply, clock, door, put };
 }
 const live = { key: joinKey(TOKEN), refusal: null };
 
@@ -65,12 +65,12 @@ describe('join token lookup', () => {
   });
 
   test("accepts the node's own token only until the log contains tokens", () => {
-    const { door, put, tables } = setUp({ own: TOKEN });
+    const { door, put, stateStore } = setUp({ own: TOKEN });
     assert.equal(door.credential?.bearer.id, ID);
     assert.deepEqual(door.known(ID, STRANGER), live);
     put('another join token');
     assert.equal(door.known(ID, STRANGER), null, 'its own file no longer counts');
-    tables.reset();
+    stateStore.reset();
     assert.equal(setUp({ own: null }).door.credential, null);
   });
 
@@ -97,8 +97,8 @@ test("a revoked token is deleted from the data directory, and one in the operato
   try {
     const [ownFile, givenFile] = [join(folder, 'join-token'), join(folder, 'given')];
     for (const file of [ownFile, givenFile]) await writeFile(file, `${TOKEN}\n`, { mode: 0o600 });
-    const { tables, put, apply, clock } = setUp();
-    const held = new HeldToken({ ownFile, givenFile }, { tables, clock, logger });
+    const { stateStore, put, apply, clock } = setUp();
+    const held = new HeldToken({ ownFile, givenFile }, { stateStore, clock, logger });
     held.start();
     put(TOKEN, { expiresAtMs: 3 });
     await held.look();

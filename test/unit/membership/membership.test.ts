@@ -22,7 +22,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { apiTokenOf, joinTokenOf, memberOf, newMemberOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 const [SELF, OTHER_ID, THIRD, FRIEND, NEW, LEAD, SOMEBODY] = [
   'self',
@@ -63,8 +63,8 @@ interface World {
 }
 
 function setUp(options: { readonly join?: readonly string[]; readonly world?: Partial<World> } = {}) {
-  const { tables, apply } = tablesWithTask();
-  tables.reset();
+  const { stateStore, apply } = stateWithTask();
+  stateStore.reset();
   const clock = new FakeClock();
   const world: World = {
     identity: null,
@@ -127,10 +127,10 @@ function setUp(options: { readonly join?: readonly string[]; readonly world?: Pa
         },
         reset: async () => {
           world.resets += 1;
-          tables.reset();
+          stateStore.reset();
         },
       },
-      tables,
+      stateStore,
       store: storeOf(world),
       onRemoved: () => {
         world.removals += 1;
@@ -140,7 +140,7 @@ function setUp(options: { readonly join?: readonly string[]; readonly world?: Pa
       logger: silentLogger,
     },
   );
-  return { membership, world, tables, apply: (command: Command) => apply(command), clock };
+  return { membership, world, stateStore, apply: (command: Command) => apply(command), clock };
 }
 
 /** A store that keeps the identity in `world`, passing it through the real encoding. */

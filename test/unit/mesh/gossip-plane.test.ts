@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { GossipSub, Message, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import type { Connection, PeerId } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import { GossipGuard } from '../../../node/mesh/gossip-guard.ts';
 import { GossipPlane } from '../../../node/mesh/gossip-plane.ts';
 import { PeerTable } from '../../../node/mesh/peer-table.ts';
@@ -27,7 +27,7 @@ function setUp() {
     ...{ topicValidators, getTopics: () => [], subscribe: () => {}, unsubscribe: () => {} },
     ...{ allowedTopics: new Set(), score: { params: { topics: {} } } },
   };
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const mutes: string[] = [];
   const guard = new GossipGuard({
     ...{ clock, logger: silentLogger, authors: () => 2 },
@@ -36,7 +36,7 @@ function setUp() {
   const plane = new GossipPlane({
     ...{ gossip: gossip as unknown as GossipSub, logger: silentLogger, table, guard },
     watch: { gossiped: () => {} },
-    handlers: { onCapacity: (notice) => board.hear(notice), onDigest: () => true },
+    handlers: { onCapacity: (notice) => statusCache.hear(notice), onDigest: () => true },
   });
   plane.setCluster('cluster');
   const validate = topicValidators.get(capacityTopic('cluster')) as Validate;
@@ -45,15 +45,15 @@ function setUp() {
     const message = { type: 'signed', from: peerIdFromString(VICTIM), data, topic: '' };
     return validate(peerIdFromString(relay), message as unknown as Message);
   };
-  return { clock, table, board, mutes, say };
+  return { clock, table, statusCache, mutes, say };
 }
 
 test('a replayed message is not forwarded and is charged to the relay, not the author', () => {
-  const { board, mutes, say } = setUp();
+  const { statusCache, mutes, say } = setUp();
   assert.equal(say(1000, VICTIM), 'accept');
   for (let sequence = 1; sequence < 900; sequence += 1) assert.equal(say(sequence, RELAY), 'ignore');
   assert.equal(say(1001, VICTIM), 'accept');
-  assert.equal(board.get(VICTIM)?.notice.sequence, 1001);
+  assert.equal(statusCache.get(VICTIM)?.notice.sequence, 1001);
   for (let round = 0; round < 5000 && mutes.length === 0; round += 1) say(1, RELAY);
   assert.deepEqual(mutes, [RELAY]);
 });

@@ -12,7 +12,7 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { aliasOf, scheduleOf } from '../../builders/nouns.ts';
 import { aRoute, aRouteSet } from '../../builders/routes.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 const OWNER = { tenant: 'default', name: 'shop' };
 const ROUTE = { method: 'GET', path: '/', functionName: 'a@live', payload: '2.0', access: 'public' } as const;
@@ -44,16 +44,16 @@ const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): Proj
 });
 
 function setUp(level = 4) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   const proposed: Command[] = [];
   const disposed: string[] = [];
   const race: Command[] = [];
   let ids = 0;
   const service = new ProjectService({
-    tables,
+    stateStore,
     clock: new FakeClock(),
-    board: { get: () => undefined },
+    statusCache: { get: () => undefined },
     random: { id: () => `r${++ids}` },
     propose: async (command) => {
       for (const earlier of race.splice(0)) assert.ok(apply(earlier).ok);
@@ -69,7 +69,7 @@ function setUp(level = 4) {
         const dispose = async () => void disposed.push(task.id);
         return succeed({
           task,
-          isNew: !tables.task(task.id),
+          isNew: !stateStore.task(task.id),
           [Symbol.asyncDispose]: dispose,
         } as never as Prepared);
       },
@@ -83,28 +83,31 @@ function setUp(level = 4) {
     const answer = await service.deploy(requestOf(release, changes));
     return answer.ok ? 'ok' : answer.error.code;
   };
-  const live = () => ['a', 'b', 'a@live'].map((name) => tables.taskNamed(name, 'default')?.id);
-  return { tables, apply, service, deploy, live, proposed, disposed, race };
+  const live = () => ['a', 'b', 'a@live'].map((name) => stateStore.taskNamed(name, 'default')?.id);
+  return { stateStore, apply, service, deploy, live, proposed, disposed, race };
 }
 
 test('one entry commits versions, aliases, schedules and routes, and the next removes what left', async () => {
-  const { tables, deploy, live, proposed } = setUp();
+  const { stateStore, deploy, live, proposed } = setUp();
   assert.equal(await deploy('1'), 'ok');
   assert.deepEqual(
     proposed.map(({ type }) => type),
     ['project-put'],
   );
   assert.deepEqual(live(), ['a-1', 'b-1', 'a-1']);
-  assert.deepEqual(tables.routeSets.named(OWNER)?.routes, [ROUTE]);
-  assert.equal(tables.schedules.all().length, 1);
+  assert.deepEqual(stateStore.routeSets.named(OWNER)?.routes, [ROUTE]);
+  assert.equal(stateStore.schedules.all().length, 1);
   assert.equal(await deploy('2', { schedules: [], http: null }), 'ok');
-  assert.deepEqual([live(), tables.routeSets.all(), tables.schedules.all()], [['a-2', 'b-2', 'a-2'], [], []]);
+  assert.deepEqual(
+    [live(), stateStore.routeSets.all(), stateStore.schedules.all()],
+    [['a-2', 'b-2', 'a-2'], [], []],
+  );
 });
 
 test("an unchanged schedule keeps its state and an operator's pause, and a changed one follows the file", async () => {
-  const { tables, apply, deploy } = setUp();
+  const { stateStore, apply, deploy } = setUp();
   await deploy('1');
-  const stored = () => tables.schedules.named('tick', 'default');
+  const stored = () => stateStore.schedules.named('tick', 'default');
   const id = stored()?.schedule.id ?? '';
   apply({ type: 'schedule-pause', id, paused: true, atMs: 1 });
   await deploy('2');
@@ -112,19 +115,19 @@ test("an unchanged schedule keeps its state and an operator's pause, and a chang
   await deploy('2', { schedules: [{ ...TICK, cron: '@daily' }] });
   assert.deepEqual([stored()?.schedule.cron, stored()?.paused], ['@daily', false]);
   await deploy('2', { schedules: [{ ...TICK, cron: '@daily', paused: true }] });
-  assert.deepEqual([tables.schedules.all().length, stored()?.paused], [1, true]);
+  assert.deepEqual([stateStore.schedules.all().length, stored()?.paused], [1, true]);
 });
 
 test('moving an alias ends its canary and keeps its URL setting', async () => {
-  const { tables, apply, deploy } = setUp();
+  const { stateStore, apply, deploy } = setUp();
   await deploy('1');
-  const [before] = tables.aliases.all();
+  const [before] = stateStore.aliases.all();
   await deploy('1');
-  assert.deepEqual(tables.aliases.all(), [before]);
+  assert.deepEqual(stateStore.aliases.all(), [before]);
   const alias = aliasOf('a', 'a-1', { url: 'none', canary: { taskId: 'a-1', weight: 0.5 } });
   apply({ type: 'alias-put', alias, replaces: before?.revision ?? null });
   await deploy('2');
-  const [after] = tables.aliases.all();
+  const [after] = stateStore.aliases.all();
   assert.deepEqual([after?.taskId, after?.canary, after?.url], ['a-2', undefined, 'none']);
 });
 
@@ -141,12 +144,12 @@ test('an entry that loses a race changes nothing', async () => {
     { type: 'task-create', task: { ...handlerTask('shop'), settings: { url: 'public' } } },
   ];
   for (const rival of rivals) {
-    const { tables, deploy, live, race } = setUp();
+    const { stateStore, deploy, live, race } = setUp();
     await deploy('1');
     race.push(rival);
     assert.equal(await deploy('2', { schedules: [{ ...TICK, name: 'other' }] }), 'CONFLICT', rival.type);
     assert.deepEqual(live(), ['a-1', 'b-1', 'a-1']);
-    assert.equal(tables.schedules.named('other', 'default')?.schedule.createdBy === 'ann', false);
+    assert.equal(stateStore.schedules.named('other', 'default')?.schedule.createdBy === 'ann', false);
   }
 });
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { describe, test } from 'node:test';
 import { BackupError, type BackupFile, readBackup, summaryOf } from '../../../node/recovery/backup-file.ts';
 import { finish } from '../state/fixtures.ts';
-import { backupOf, bytesOf, tablesWithFile } from './fixtures.ts';
+import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
 
 /** Yields the bytes in chunks of `size`, as a disk or network might. */
 async function* inPieces(bytes: Uint8Array, size = 7): AsyncGenerator<Uint8Array> {
@@ -17,14 +17,14 @@ const refuses = (bytes: Uint8Array, message: RegExp | undefined, what?: string) 
   );
 
 test('a backup round-trips for any chunk size', async () => {
-  const { tables, files } = tablesWithFile();
-  const bytes = await bytesOf(backupOf(tables, files));
+  const { stateStore, files } = stateWithFile();
+  const bytes = await bytesOf(backupOf(stateStore, files));
   for (const size of [1, 7, bytes.length]) {
     const taken = new Map<string, string>();
     const backup = await readBackup(inPieces(bytes, size), async (sha256, content) => {
       taken.set(sha256, (await bytesOf(content)).toString());
     });
-    assert.equal(backup.tables.fingerprint(), tables.fingerprint());
+    assert.equal(backup.tables.fingerprint(), stateStore.fingerprint());
     assert.deepEqual([...taken], files);
     const { clusterId, index, tasks, runs, withoutFile } = summaryOf(backup);
     assert.deepEqual([clusterId, index, tasks, runs, withoutFile], ['c0ffee', 42, 1, 1, []]);
@@ -32,24 +32,24 @@ test('a backup round-trips for any chunk size', async () => {
 });
 
 test('a backup contains the state from the moment it began', async () => {
-  const { tables, apply, files } = tablesWithFile();
-  const before = tables.fingerprint();
-  const content = backupOf(tables, files);
+  const { stateStore, apply, files } = stateWithFile();
+  const before = stateStore.fingerprint();
+  const content = backupOf(stateStore, files);
   apply(finish('r'));
-  assert.notEqual(tables.fingerprint(), before);
+  assert.notEqual(stateStore.fingerprint(), before);
   assert.equal((await readBackup(content)).tables.fingerprint(), before);
 });
 
 test('the summary names tasks whose file is missing', async () => {
-  const { tables } = tablesWithFile();
-  const backup = await readBackup(backupOf(tables, []));
+  const { stateStore } = stateWithFile();
+  const backup = await readBackup(backupOf(stateStore, []));
   assert.deepEqual(summaryOf(backup).withoutFile, ['sort']);
 });
 
 describe('readBackup rejects', () => {
   const whole = async () => {
-    const { tables, files } = tablesWithFile();
-    return bytesOf(backupOf(tables, files));
+    const { stateStore, files } = stateWithFile();
+    return bytesOf(backupOf(stateStore, files));
   };
 
   test('a backup truncated at any position', async () => {
@@ -69,13 +69,13 @@ describe('readBackup rejects', () => {
   });
 
   test('a blob with the wrong hash, trailing data, and a file that is not a backup', async () => {
-    const { tables, files } = tablesWithFile();
+    const { stateStore, files } = stateWithFile();
     const other: BackupFile = {
       sha256: createHash('sha256').digest('hex'),
       size: 1,
       content: inPieces(Buffer.from('x')),
     };
-    await refuses(await bytesOf(backupOf(tables, files, [other])), /checksum mismatch.* e3b0c442/);
+    await refuses(await bytesOf(backupOf(stateStore, files, [other])), /checksum mismatch.* e3b0c442/);
     await refuses(Buffer.concat([await whole(), Buffer.from('x')]), /trailing data/);
     await refuses(Buffer.from('SQLite format 3\0 and so on'), /not a backup/);
     await refuses(Buffer.from('fsched'), /not a backup/);
@@ -87,6 +87,6 @@ describe('readBackup rejects', () => {
     await refuses(bytes, /made by a later fsched/);
     const rows = await bytesOf(backupOf({ snapshot: () => [Uint8Array.of(9)] }, []));
     await refuses(rows, /made by fsched 0\.1\.0, .* later version of fsched.*restore it with/);
-    await refuses(await bytesOf(backupOf(tablesWithFile().tables, [], [], 99)), /feature level 99/);
+    await refuses(await bytesOf(backupOf(stateWithFile().stateStore, [], [], 99)), /feature level 99/);
   });
 });

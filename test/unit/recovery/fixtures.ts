@@ -1,9 +1,9 @@
 /** Backups of small clusters. */
 import { createHash } from 'node:crypto';
 import { type BackupFile, writeBackup } from '../../../node/recovery/backup-file.ts';
-import type { Tables } from '../../../node/state/tables.ts';
+import type { StateStore } from '../../../node/state/state-store.ts';
 import { memberOf, peerId } from '../../builders/nouns.ts';
-import { assignment, spec, TASK, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 /** SHA-256 and content. */
 type Files = readonly (readonly [string, string])[];
@@ -11,19 +11,19 @@ type Files = readonly (readonly [string, string])[];
 const CONTENT = 'print("sorted")';
 
 /** State with a member, an unfinished run, and a task with its file. */
-export function tablesWithFile() {
-  const { tables, apply } = tablesWithTask();
+export function stateWithFile() {
+  const { stateStore, apply } = stateWithTask();
   const sha256 = createHash('sha256').update(CONTENT).digest('hex');
   apply({ type: 'task-delete', taskId: TASK.id });
   apply({ type: 'task-create', task: { ...TASK, sha256, size: CONTENT.length } });
   apply({ type: 'member-put', member: memberOf(peerId('a')) });
   apply({ type: 'run-create', spec: spec('r'), assignment: assignment({ node: peerId('a') }) });
   const files: Files = [[sha256, CONTENT]];
-  return { tables, apply, files };
+  return { stateStore, apply, files };
 }
 
 export function backupOf(
-  tables: Pick<Tables, 'snapshot'>,
+  stateStore: Pick<StateStore, 'snapshot'>,
   files: Files,
   more: readonly BackupFile[] = [],
   featureLevel = 1,
@@ -34,7 +34,7 @@ export function backupOf(
     size: text.length,
     content: each([Buffer.from(text)]),
   }));
-  return writeBackup(head, each(tables.snapshot()), each([...whole, ...more]));
+  return writeBackup(head, each(stateStore.snapshot()), each([...whole, ...more]));
 }
 
 async function* each<T>(values: Iterable<T>): AsyncGenerator<T> {

@@ -6,16 +6,16 @@ import { after, before, test } from 'node:test';
 import { loadIdentity } from '../../../node/membership/cluster-identity.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { restore } from '../../../node/recovery/restore.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
-import { backupOf, bytesOf, tablesWithFile } from './fixtures.ts';
+import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
 
 let folder: string;
 let bytes: Buffer;
 before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'fsched-restore-'));
-  const { tables, files } = tablesWithFile();
-  bytes = await bytesOf(backupOf(tables, files));
+  const { stateStore, files } = stateWithFile();
+  bytes = await bytesOf(backupOf(stateStore, files));
 });
 after(() => rm(folder, { recursive: true }));
 
@@ -43,17 +43,17 @@ test('restore turns an empty directory into a single-node cluster with the state
   );
   assert.deepEqual(configurations, [{ voters: [node], learners: [] }]);
   assert.equal(hardState.commitIndex, entries.at(-1)?.index);
-  const tables = new Tables();
-  const restoration = tables.restore();
+  const stateStore = new StateStore();
+  const restoration = stateStore.restore();
   for (let number = 0; number < (image?.chunks ?? 0); number += 1)
     restoration.take((await store.readChunk(image?.at.index ?? 0, number)) ?? new Uint8Array());
   restoration.finish();
-  for (const entry of entries) if (entry.kind === 'command') tables.apply(entry.data, entry.index);
+  for (const entry of entries) if (entry.kind === 'command') stateStore.apply(entry.data, entry.index);
   assert.deepEqual(
-    [tables.members().length, tables.tasks().length, tables.run('r')?.state],
+    [stateStore.members().length, stateStore.tasks().length, stateStore.run('r')?.state],
     [0, 1, 'assigned'],
   );
-  const [{ action, subject } = { action: '', subject: '' }] = tables.audit();
+  const [{ action, subject } = { action: '', subject: '' }] = stateStore.audit();
   assert.deepEqual([action, subject], ['restore', `cluster ${clusterId} as ${newClusterId}`]);
   const identity = await loadIdentity(store);
   assert.deepEqual([identity?.clusterId, identity?.founder], [newClusterId, true]);

@@ -74,8 +74,8 @@ describe('tokens', () => {
 
   test('a token that does not hold is 401 on every route, also where none is needed, and also for root', async () => {
     await using rest = await startRest();
-    rest.backend.bearers.set('gone', fail('REVOKED'));
-    rest.backend.bearers.set('late', fail('EXPIRED'));
+    rest.backend.authenticator.set('gone', fail('REVOKED'));
+    rest.backend.authenticator.set('late', fail('EXPIRED'));
     rest.backend.addToken('secret', 'admin');
     const bad: readonly [string, RegExp][] = [
       ['Bearer gone', /was revoked/],
@@ -293,7 +293,7 @@ describe('over the mesh', () => {
     const { follower, master, sent } = nodes;
     const token = follower.backend.addToken('of-a-person', 'admin');
     // The follower has not heard yet that it was revoked.
-    master.backend.bearers.set('of-a-person', fail('REVOKED'));
+    master.backend.authenticator.set('of-a-person', fail('REVOKED'));
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, token)).status, 401);
     // Nor does the caller become the member by hiding it on the way.
     for (const connection of ['authorization', 'close, Authorization'])
@@ -317,7 +317,7 @@ describe('over the mesh', () => {
       trusted: true,
       tenant: null,
     } as const;
-    follower.backend.bearers.set('own', succeed(own));
+    follower.backend.authenticator.set('own', succeed(own));
     const headers = { authorization: 'Bearer own' };
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, headers)).status, 200);
     assert.doesNotMatch(sent(), /authorization/i);

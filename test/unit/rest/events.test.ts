@@ -120,7 +120,7 @@ describe('who follows events', () => {
     const follower = await Follower.of(rest, '', headers);
     queue(rest.backend, 'r1');
     await follower.hears(1);
-    rest.backend.bearers.delete('given');
+    rest.backend.authenticator.delete('given');
     queue(rest.backend, 'r2');
     await until(() => follower.ended, 'the end of the answer');
     assert.deepEqual(follower.runs, ['r1']);

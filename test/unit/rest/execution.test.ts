@@ -237,7 +237,7 @@ test('a run shows why it got so many ways', async () => {
     spec: { ...aRun('c1').spec, choice },
     result: aResult,
   });
-  rest.backend.tables.runs.set('c1', { run, stdout: null, stderr: null });
+  rest.backend.stateStore.runs.set('c1', { run, stdout: null, stderr: null });
   const { json } = await rest.call('GET', '/runs/c1');
   const shown = {
     needed: 3,
@@ -261,7 +261,7 @@ test('a measured run shows what was measured', async () => {
     spec: { ...aRun('m1').spec, measure: { profiler: 'cachegrind', ways: 7, wayBytes: 131072 } },
     result: { ...aResult, measurement: { seconds: 0.5, counts, processes: null } },
   });
-  rest.backend.tables.runs.set('m1', { run: measured, stdout: null, stderr: null });
+  rest.backend.stateStore.runs.set('m1', { run: measured, stdout: null, stderr: null });
   const { json } = await rest.call('GET', '/runs/m1');
   assert.deepEqual(json.measure, { profiler: 'cachegrind', ways: 7, way_bytes: 131072 });
   const expected = { seconds: 0.5, cycles: 1234, i_refs: 1000, l1_misses: 3, ll_misses: 2 };
@@ -446,7 +446,7 @@ test('output that is no text is told whole beside its text, and a letter that wa
     stderr: { ...run.result.stderr, truncated: true },
   };
   const outputs = async (stdout: Uint8Array, stderr: Uint8Array) => {
-    rest.backend.tables.runs.set('b1', { run: { ...run, result }, stdout, stderr });
+    rest.backend.stateStore.runs.set('b1', { run: { ...run, result }, stdout, stderr });
     const told = (await rest.call('GET', '/runs/b1')).json.result as Record<string, unknown>;
     return [told.stdout, told.stdout_base64, told.stderr, told.stderr_base64];
   };

@@ -49,7 +49,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';
 import { apiTokenOf, joinTokenOf } from '../../builders/nouns.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 import { FakeInvoker } from './fake-invoker.ts';
 import {
   aDropped,
@@ -121,7 +121,7 @@ export class FakeBackend implements RestBackend {
   readonly runRequests: (RunRequest | BenchmarkRequest)[] = [];
   readonly submissions: SubmitRequest[] = [];
   readonly aborted: string[] = [];
-  readonly tables = { tasks: [aTask('t1', NOW), aTask('t2', NOW + 5)], runs: new Map<string, RunView>() };
+  readonly stateStore = { tasks: [aTask('t1', NOW), aTask('t2', NOW + 5)], runs: new Map<string, RunView>() };
   lastFilter: RunFilter | null = null;
   uploadAnswer: ((upload: Upload) => Promise<Answer<Task>>) | null = null;
   /** Called with each run request; by default a finished run. */
@@ -143,8 +143,8 @@ export class FakeBackend implements RestBackend {
   leader: string | null = 'node-a';
 
   constructor() {
-    this.tables.runs.set('r1', { run: aRun('r1'), stdout: Buffer.from('out'), stderr: null });
-    this.tables.runs.set('q1', { run: queuedRun('q1'), stdout: null, stderr: null });
+    this.stateStore.runs.set('r1', { run: aRun('r1'), stdout: Buffer.from('out'), stderr: null });
+    this.stateStore.runs.set('q1', { run: queuedRun('q1'), stdout: null, stderr: null });
   }
 
   /** Its answer to `leads`. */
@@ -189,7 +189,7 @@ export class FakeBackend implements RestBackend {
   }
 
   /** Apply commands to them, and there are events. */
-  readonly log = tablesWithTask();
+  readonly log = stateWithTask();
   invoker = new FakeInvoker();
   events: EventFeed = new EventLog({ keptEvents: 4 }, this.log);
 
@@ -226,7 +226,7 @@ export class FakeBackend implements RestBackend {
     };
   }
 
-  readonly bearers = new Map<string, Outcome<Principal, BearerFault>>();
+  readonly authenticator = new Map<string, Outcome<Principal, BearerFault>>();
   /** What members may, this node among them. */
   readonly scopes = new Map<string, Scope>([
     ['node-a', 'admin'],
@@ -242,11 +242,11 @@ export class FakeBackend implements RestBackend {
       trusted: false,
       tenant: this.bound,
     };
-    this.bearers.set(token, succeed(principal));
+    this.authenticator.set(token, succeed(principal));
     return { authorization: `Bearer ${token}` };
   }
   accessKey: RestBackend['accessKey'] = async () => fail('UNKNOWN_TOKEN');
-  bearer: RestBackend['bearer'] = async (token) => this.bearers.get(token) ?? fail('UNKNOWN_TOKEN');
+  bearer: RestBackend['bearer'] = async (token) => this.authenticator.get(token) ?? fail('UNKNOWN_TOKEN');
   nodePrincipal(id: string | null) {
     const scope = this.scopes.get(id ?? 'node-a');
     return scope === undefined
@@ -282,24 +282,24 @@ export class FakeBackend implements RestBackend {
     return succeed(aTask('task123'));
   }
 
-  tasks = (): readonly Task[] => this.tables.tasks;
+  tasks = (): readonly Task[] => this.stateStore.tasks;
   task(id: string) {
-    const task = this.tables.tasks.find((candidate) => candidate.id === id);
+    const task = this.stateStore.tasks.find((candidate) => candidate.id === id);
     return task === undefined ? null : { task, profiles: [aProfile(id, 1024)], drift: this.drift };
   }
 
   async limitTask(id: string, maxRunning: number | null): Promise<Answer<void>> {
-    const at = this.tables.tasks.findIndex((candidate) => candidate.id === id);
-    const { maxRunning: _, ...task } = this.tables.tasks[at] ?? aTask(id);
-    this.tables.tasks[at] = { ...task, ...(maxRunning !== null && { maxRunning }) };
+    const at = this.stateStore.tasks.findIndex((candidate) => candidate.id === id);
+    const { maxRunning: _, ...task } = this.stateStore.tasks[at] ?? aTask(id);
+    this.stateStore.tasks[at] = { ...task, ...(maxRunning !== null && { maxRunning }) };
     return succeed(undefined);
   }
 
   async deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
-    const task = this.tables.tasks.find((candidate) => candidate.id === id);
+    const task = this.stateStore.tasks.find((candidate) => candidate.id === id);
     if (task === undefined) return fail({ code: 'NOT_FOUND', message: `there is no task "${id}"` });
     if (id === 't1' && !force) return fail({ code: 'CONFLICT', message: '1 runs of task t1 wait or run' });
-    this.tables.tasks.splice(this.tables.tasks.indexOf(task), 1);
+    this.stateStore.tasks.splice(this.stateStore.tasks.indexOf(task), 1);
     return succeed({ task, cancelledRuns: force ? ['q1'] : [] });
   }
 
@@ -323,14 +323,14 @@ export class FakeBackend implements RestBackend {
 
   async runs(filter: RunFilter): Promise<RunPage> {
     this.lastFilter = filter;
-    const runs = [...this.tables.runs.values()];
+    const runs = [...this.stateStore.runs.values()];
     return { runs, total: runs.length, next: { id: 'q1', createdAtMs: NOW } };
   }
 
   expiredIn: RestBackend['expiredIn'] = () => null;
 
   async knownRun(id: string): Promise<Run | null> {
-    return this.tables.runs.get(id)?.run ?? null;
+    return this.stateStore.runs.get(id)?.run ?? null;
   }
 
   /** Of this tenant are the bearers of all tokens. */
@@ -347,11 +347,11 @@ export class FakeBackend implements RestBackend {
       : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}` });
 
   async runView(id: string): Promise<RunView | null> {
-    return this.tables.runs.get(id) ?? null;
+    return this.stateStore.runs.get(id) ?? null;
   }
 
   output: RestBackend['output'] = async (id, stream, options) => {
-    if (!this.tables.runs.has(id)) return fail({ code: 'NOT_FOUND', message: `there is no run "${id}"` });
+    if (!this.stateStore.runs.has(id)) return fail({ code: 'NOT_FOUND', message: `there is no run "${id}"` });
     options.signal.addEventListener('abort', () => this.aborted.push('output'));
     return this.onOutput(id, stream, options);
   };
@@ -368,11 +368,11 @@ export class FakeBackend implements RestBackend {
     fail({ code: 'CONFLICT', message: 'arrays need feature level 2' });
 
   async cancelRun(id: string): Promise<Answer<Run>> {
-    const view = this.tables.runs.get(id);
+    const view = this.stateStore.runs.get(id);
     if (view === undefined) return fail({ code: 'NOT_FOUND', message: `there is no run "${id}"` });
     if (view.run.state !== 'queued') return fail({ code: 'CONFLICT', message: 'The run has already ended.' });
     const run = aRun(id, { ...view.run, state: 'cancelled' });
-    this.tables.runs.set(id, { ...view, run });
+    this.stateStore.runs.set(id, { ...view, run });
     return succeed(run);
   }
 

@@ -1,6 +1,6 @@
 import { ClusterActivity } from '../../../node/invoke/activity.ts';
 import type { DirectInvocations, FinishedCall } from '../../../node/invoke/types.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { TASK } from '../state/fixtures.ts';
@@ -25,7 +25,7 @@ export class FakeInvoker implements DirectInvocations {
   };
   /** Of a cluster without members. */
   activity: DirectInvocations['activity'] = new ClusterActivity({
-    tables: new Tables(),
+    stateStore: new StateStore(),
     clock: { nowMs: () => 0 },
     mesh: { call: async () => fail({ code: 'UNREACHABLE', message: 'there is no member' }) },
   });

@@ -115,7 +115,7 @@ test('each route has its own function and access', async () => {
     aRoute('PUT /gone', { functionName: 'deleted', access: 'token' }),
   ];
   await using rest = await start({ routes });
-  rest.backend.bearers.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
+  rest.backend.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
   const acme = { authorization: 'Bearer acme' };
   for (const [line, headers, status] of [
     ['GET shop/open', {}, 200],
@@ -170,7 +170,7 @@ test('a request becomes an event of format 1.0', async () => {
     const event = (await rest.ask('PUT shop/items/7', { 'content-type': type }, body)).json();
     assert.deepEqual([event.body, event.isBase64Encoded], [base64, true]);
   }
-  rest.backend.bearers.set('ci', succeed(CALLER));
+  rest.backend.authenticator.set('ci', succeed(CALLER));
   const bare = (await rest.ask('GET shop/me', { Authorization: 'Bearer ci' })).json();
   assert.deepEqual([bare.body, bare.pathParameters, bare.queryStringParameters], [null, null, null]);
   assert.equal(bare.requestContext.identity.accessKey, CALLER.tokenId);

@@ -103,8 +103,8 @@ test('an SDK retry takes over the call that its first attempt left in the queue'
 
 test('the URL listener serves only functions that opted in, and trusts no local user', async () => {
   await using rest = await start();
-  rest.backend.bearers.set('reader', succeed({ ...CALLER, scope: 'read' }));
-  rest.backend.bearers.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
+  rest.backend.authenticator.set('reader', succeed({ ...CALLER, scope: 'read' }));
+  rest.backend.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
   for (const [name, headers, status] of [
     ['open', {}, 200],
     ['open', { host: '127.0.0.1' }, 404],

@@ -74,7 +74,7 @@ describe('how often callers may ask', () => {
 
   test('a token that may hold but can not be waited for is not called wrong', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
-    rest.backend.bearers.set('new', fail('UNDECIDED'));
+    rest.backend.authenticator.set('new', fail('UNDECIDED'));
     const reply = await rest.call('GET', '/tasks', undefined, { authorization: 'Bearer new' });
     assert.deepEqual([reply.status, reply.headers['retry-after']], [503, '1']);
   });

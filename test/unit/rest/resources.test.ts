@@ -79,15 +79,15 @@ test('tasks: newest first; one with its profiles; 404 with a sentence', async ()
 
 test('tasks: without a limit, the list is complete', async () => {
   await using rest = await startRest();
-  rest.backend.tables.tasks = Array.from({ length: 1001 }, (_, at) => aTask(`t${at}`, NOW + at));
+  rest.backend.stateStore.tasks = Array.from({ length: 1001 }, (_, at) => aTask(`t${at}`, NOW + at));
   const { json } = await rest.call('GET', '/tasks');
   assert.deepEqual([(json.tasks as unknown[]).length, json.total, json.next], [1001, 1001, null]);
 });
 
 test('tasks: pages follow each other, also where the last task of one is gone', async () => {
   await using rest = await startRest();
-  const { tables } = rest.backend;
-  tables.tasks = ['a', 'b', 'c', 'd', 'e'].map((id, at) => aTask(id, NOW + at));
+  const { stateStore } = rest.backend;
+  stateStore.tasks = ['a', 'b', 'c', 'd', 'e'].map((id, at) => aTask(id, NOW + at));
   const read = async (query: string) => {
     const { json } = await rest.call('GET', `/tasks?limit=2${query}`);
     const ids = (json.tasks as { task_id: string }[]).map(({ task_id: id }) => id).join('');
@@ -97,7 +97,7 @@ test('tasks: pages follow each other, also where the last task of one is gone', 
   assert.deepEqual([first.ids, first.total], ['ed', 5]);
   const second = await read(`&cursor=${first.next}`);
   assert.equal(second.ids, 'cb');
-  tables.tasks = tables.tasks.filter(({ id }) => id !== 'b');
+  stateStore.tasks = stateStore.tasks.filter(({ id }) => id !== 'b');
   assert.deepEqual(await read(`&cursor=${second.next}`), { ids: 'a', total: 4, next: null });
   assert.equal((await rest.call('GET', '/tasks?cursor=b')).status, 400);
 });
@@ -116,7 +116,7 @@ test('the runs that a function may have are set and set free', async () => {
 
 test('a task is deleted, with its runs only by force; the audit trail is told', async () => {
   await using rest = await startRest();
-  const left = () => rest.backend.tables.tasks.map(({ id }) => id);
+  const left = () => rest.backend.stateStore.tasks.map(({ id }) => id);
   const refused = await rest.call('DELETE', '/tasks/t1');
   assert.deepEqual([refused.status, refused.json.code, left()], [409, 'CONFLICT', ['t1', 't2']]);
   assert.equal((await rest.call('DELETE', '/tasks/t1?force=false')).status, 409);

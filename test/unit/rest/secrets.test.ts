@@ -105,10 +105,10 @@ describe('secrets', () => {
   test('are shown by their names only', async () => {
     const secrets = [{ name: 'PASSWORD', size: 7, sealed: { keyId: 'e'.repeat(32), box: 'c2VhbGVk' } }];
     await using rest = await startRest();
-    rest.backend.tables.tasks.splice(0, 2, { ...aTask('t1'), secrets });
+    rest.backend.stateStore.tasks.splice(0, 2, { ...aTask('t1'), secrets });
     const run = aRun('r1', { spec: specOf({ id: 'r1', secrets }) });
-    rest.backend.tables.runs.clear();
-    rest.backend.tables.runs.set('r1', { run, stdout: Buffer.from('out'), stderr: null });
+    rest.backend.stateStore.runs.clear();
+    rest.backend.stateStore.runs.set('r1', { run, stdout: Buffer.from('out'), stderr: null });
     for (const path of ['/tasks', '/tasks/t1', '/runs', '/runs/r1']) {
       const { text } = await rest.call('GET', path);
       assert.match(text, /"secrets":\["PASSWORD"\]/, path);

@@ -56,7 +56,7 @@ test('a run tells of its second attempt, and who has won', async () => {
   const rival = { runId: 's1', node: 'n2', afterMs: 60_500, expectedMs: 20_000 };
   const beaten = { node: 'n1', domain: 0, ways: 1, term: 1, attempt: 1, atMs: 1 };
   const raceOf = async (run: Partial<Run>) => {
-    rest.backend.tables.runs.set('r1', { run: aRun('r1', run), stdout: null, stderr: null });
+    rest.backend.stateStore.runs.set('r1', { run: aRun('r1', run), stdout: null, stderr: null });
     return (await rest.call('GET', '/runs/r1')).json.race;
   };
   const told = { run_id: 's1', node: 'n2', after_seconds: 60.5, expected_seconds: 20, beaten_node: null };

@@ -19,7 +19,7 @@ test('a tenant is made with its limits, listed, and deleted', async () => {
 
 test('who speaks for a tenant sees its things alone, and makes what is its own', async () => {
   await using rest = await startRest();
-  const { tasks, runs } = rest.backend.tables;
+  const { tasks, runs } = rest.backend.stateStore;
   const [task] = tasks;
   const [[runId = '', view] = []] = [...runs];
   assert.ok(task && view);

@@ -7,20 +7,20 @@ import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture
 import { spec } from '../state/fixtures.ts';
 
 test('the log holds text below level 3 and codes from then on, and both read the same', async () => {
-  const { scheduler, tables, apply } = setUp({
+  const { scheduler, stateStore, apply } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
   });
   const runAt = async (level: number) => {
     assert.ok(apply({ type: 'feature-level', level, members: [NODE_A, NODE_B] }).ok);
     await scheduler.admit(spec(`r${level}`, { requires: ['gpu'] }));
-    return tables.run(`r${level}`) ?? assert.fail();
+    return stateStore.run(`r${level}`) ?? assert.fail();
   };
   const [before, after] = [await runAt(2), await runAt(3)];
   assert.deepEqual([before.assignment?.explanation, after.assignment?.reason], [undefined, undefined]);
   assert.deepEqual(after.assignment?.explanation, {
-    node: tables.member(NODE_B)?.name,
+    node: stateStore.member(NODE_B)?.name,
     code: 'fit',
-    others: [{ code: 'required-label', nodes: [tables.member(NODE_A)?.name] }],
+    others: [{ code: 'required-label', nodes: [stateStore.member(NODE_A)?.name] }],
     omitted: 0,
   });
   for (const run of [before, after]) assert.equal(nodeReason(run), before.assignment?.reason);

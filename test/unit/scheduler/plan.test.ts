@@ -19,7 +19,7 @@ import { select } from '../../../node/scheduler/select.ts';
 import type { ClusterView, Cost } from '../../../node/scheduler/types.ts';
 import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, shareOf, specOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -48,7 +48,7 @@ const cheapest = (domains: readonly DomainOffer[], cost: Cost) =>
   select(specOf({ ways: 1 }), new Offers(domains), () => true, [{ plugin: spread, test: cost }])?.node;
 function withoutRuby(node: string): NodeHealth {
   const health = new NodeHealth(['ruby'], {
-    tables: new Tables(),
+    stateStore: new StateStore(),
     clock: new FakeClock(),
     logger: silentLogger,
   });

@@ -6,7 +6,7 @@ import type { ConsensusStatus } from '../../../node/consensus/types.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../node/master/runs/reconciler.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -14,7 +14,7 @@ import { domainOf, memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
 import { emptyVault } from '../../support/empty-vault.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { spec, tablesWithTask } from '../state/fixtures.ts';
+import { spec, stateWithTask } from '../state/fixtures.ts';
 
 const MASTER = peerId('master');
 const WAYS = 16;
@@ -47,21 +47,21 @@ class Machine {
 class World {
   readonly clock = new FakeClock();
   readonly machines: readonly Machine[];
-  readonly tables;
+  readonly stateStore;
   readonly scheduler: SchedulingLoop;
   /** Runs that crash their machine. */
   readonly poison = new Set<string>();
   /** Every start so far, as `run@node`. */
   readonly starts: string[] = [];
-  readonly #board: CapacityBoard;
+  readonly #statusCache: NodeStatusCache;
   #notices = 0;
 
   constructor(names: readonly string[], voters: readonly string[]) {
     const { clock } = this;
     this.machines = names.map((name) => new Machine(name));
-    const { tables, apply } = tablesWithTask();
-    this.tables = tables;
-    this.#board = new CapacityBoard({ clock, logger: silentLogger });
+    const { stateStore, apply } = stateWithTask();
+    this.stateStore = stateStore;
+    this.#statusCache = new NodeStatusCache({ clock, logger: silentLogger });
     for (const { id } of this.machines) apply({ type: 'member-put', member: memberOf(id) });
     const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
     const call: Mesh['call'] = async (to, request) => {
@@ -71,7 +71,15 @@ class World {
         : fail({ code: 'UNREACHABLE', message: '' });
     };
     const consensus = { status: () => this.#status([MASTER, ...voters.map(peerId)]) };
-    const common = { tables, board: this.#board, propose, call, consensus, term: () => 1, clock };
+    const common = {
+      stateStore,
+      statusCache: this.#statusCache,
+      propose,
+      call,
+      consensus,
+      term: () => 1,
+      clock,
+    };
     const parts = { ...common, random: { next: () => 0.5, id: () => 'id' }, logger: silentLogger };
     const dispatcher = new Dispatcher({
       ...parts,
@@ -109,7 +117,7 @@ class World {
   }
 
   run(id: string) {
-    const run = this.tables.run(id);
+    const run = this.stateStore.run(id);
     assert.ok(run);
     return run;
   }
@@ -142,7 +150,7 @@ class World {
       const domain = domainOf({ cpus: Array.from({ length: WAYS }, (_, cpu) => cpu), ways: WAYS });
       const sequence = ++this.#notices;
       if (isUp)
-        this.#board.hear(noticeOf(id, { missingInterpreters, takesRuns, sequence, domains: [domain] }));
+        this.#statusCache.hear(noticeOf(id, { missingInterpreters, takesRuns, sequence, domains: [domain] }));
     }
   }
 

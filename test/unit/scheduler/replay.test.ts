@@ -8,7 +8,7 @@ import { spec, TASK } from '../state/fixtures.ts';
 
 const FREE: ReplayDependencies = {
   tenants: { get: () => undefined },
-  tables: { task: () => TASK, maxRunning: () => null },
+  stateStore: { task: () => TASK, maxRunning: () => null },
 };
 const domain = (node: string, ways = 16, cpus = 8): DomainOffer => ({
   ...{ node, domain: 0, ways, freeWays: ways, wayBytes: 1, cpus, freeCpus: cpus },
@@ -40,8 +40,8 @@ test('waits grow on one overloaded node, and are zero on two nodes', () => {
 });
 
 test('concurrency limits apply in a replay', () => {
-  const tables = { ...FREE.tables, maxRunning: () => 1 };
-  const { waitsMs } = replay(steady(3, { ways: 1 }), [domain('a')], { ...FREE, tables });
+  const stateStore = { ...FREE.stateStore, maxRunning: () => 1 };
+  const { waitsMs } = replay(steady(3, { ways: 1 }), [domain('a')], { ...FREE, stateStore });
   assert.deepEqual(waitsMs, [0, 1_000, 2_000]);
 });
 

@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { OBJECTIONS, type PeerObjection } from '../../../node/consensus/objections.ts';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import { viewCluster } from '../../../node/service/cluster-view.ts';
 import type { PeerView } from '../../../protocols/schema/views.ts';
 import { memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
 
 test('health reports a member that recently violated the Raft protocol, with a remedy', () => {
   const [self, liar] = [peerId('self'), peerId('liar')];
   const clock = new FakeClock(10_000_000);
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(liar, { id: liar, name: 'mallory' }) });
   const now = clock.monotonicMs();
   const objections: PeerObjection[] = [
@@ -23,8 +23,8 @@ test('health reports a member that recently violated the Raft protocol, with a r
   ];
   const { health } = viewCluster({
     consensus: { status: () => emptyStatus(self), objections: () => objections },
-    tables,
-    board: new CapacityBoard({ clock, logger: silentLogger }),
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
     mesh: { id: self, peers: () => [], twins: () => [] },
     clusterId: () => null,
     clock,
@@ -38,14 +38,14 @@ test('health reports a member that recently violated the Raft protocol, with a r
 test('health reports a member that runs twice, with both addresses and a remedy', () => {
   const [self, id] = [peerId('self'), peerId('voter')];
   const clock = new FakeClock(10_000_000);
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(id, { id, name: 'alice' }) });
   const twins = { id, kept: '/ip4/10.0.0.1/tcp/8300', refused: '/ip4/10.0.0.2/tcp/8300' };
   const reasonsAt = (lastAtMs: number): string[] =>
     viewCluster({
       consensus: { status: () => emptyStatus(self), objections: () => [] },
-      tables,
-      board: new CapacityBoard({ clock, logger: silentLogger }),
+      stateStore,
+      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
       mesh: { id: self, peers: () => [], twins: () => [{ ...twins, lastAtMs }] },
       clusterId: () => null,
       clock,
@@ -60,18 +60,19 @@ test('health reports a member whose clock differs from the majority, with the di
   const ids = ['self', 'right', 'wrong', 'old'].map(peerId) as [string, string, string, string];
   const [self, right, wrong, old] = ids;
   const clock = new FakeClock(10_000_000);
-  const { tables, apply } = tablesWithTask();
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const { stateStore, apply } = stateWithTask();
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   for (const id of ids) apply({ type: 'member-put', member: memberOf(id, { id, name: id.slice(-5) }) });
   const now = clock.nowMs();
   const { atMs: _, ...untold } = noticeOf(old);
   const notices = [noticeOf(self, { atMs: now }), noticeOf(right, { atMs: now - 100 }), untold];
-  for (const notice of [...notices, noticeOf(wrong, { atMs: now - 35_000 })]) assert.ok(board.hear(notice));
+  for (const notice of [...notices, noticeOf(wrong, { atMs: now - 35_000 })])
+    assert.ok(statusCache.hear(notice));
   const peers = ids.map((id) => ({ ...peerOf(id), lastHeardAtMs: clock.monotonicMs() }));
   const { health } = viewCluster({
     consensus: { status: () => emptyStatus(self), objections: () => [] },
-    tables,
-    board,
+    stateStore,
+    statusCache,
     mesh: { id: self, peers: () => peers, twins: () => [] },
     clusterId: () => null,
     clock,
@@ -96,7 +97,7 @@ const peerOf = (id: string): PeerView => ({
 
 test("the view shows each member's drain state, run count and replication lag", () => {
   const [master, other, silent] = ['master', 'other', 'silent'].map(peerId) as [string, string, string];
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const id of [master, other, silent]) apply({ type: 'member-put', member: memberOf(id) });
   apply({ type: 'member-drain', id: other, drained: true, atMs: 1 });
   apply({ type: 'run-create', spec: spec('placed'), assignment: assignment({ node: other }) });
@@ -108,8 +109,8 @@ test("the view shows each member's drain state, run count and replication lag", 
       status: () => ({ ...emptyStatus(master), role: 'leader', leader: master, lastIndex: 9, progress }),
       objections: () => [],
     },
-    tables,
-    board: new CapacityBoard({ clock, logger: silentLogger }),
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
     mesh: { id: master, peers: () => [], twins: () => [] },
     clusterId: () => null,
     clock,
@@ -127,13 +128,13 @@ test("the view shows each member's drain state, run count and replication lag", 
 test("the view prefers a member's non-loopback address", () => {
   const [self, id] = [peerId('self'), peerId('voter')];
   const clock = new FakeClock();
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const addresses = ['/ip4/127.0.0.1/tcp/8300', '/ip6/::1/tcp/8300', '/ip4/10.0.0.2/tcp/8300'];
   apply({ type: 'member-put', member: memberOf(id, { id, addresses }) });
   const { members } = viewCluster({
     consensus: { status: () => emptyStatus(self), objections: () => [] },
-    tables,
-    board: new CapacityBoard({ clock, logger: silentLogger }),
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
     mesh: { id: self, peers: () => [], twins: () => [] },
     clusterId: () => null,
     clock,

@@ -7,7 +7,7 @@ import { RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../node/master/runs/reconciler.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
-import type { Tables } from '../../../node/state/tables.ts';
+import type { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -15,7 +15,7 @@ import { memberOf, peerId } from '../../builders/nouns.ts';
 import { emptyVault } from '../../support/empty-vault.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
 import { WorkerBench } from '../worker/worker-bench.ts';
 
 const [WORKER, OLD, NEW] = ['worker', 'old', 'new'].map(peerId) as [string, string, string];
@@ -50,7 +50,12 @@ async function workerOf(bench: WorkerBench) {
 }
 
 /** Runs `id` as the master of `term` on its own state. Its proposals are never committed. */
-function masterOf(id: string, term: number, tables: Tables, { desk }: Awaited<ReturnType<typeof workerOf>>) {
+function masterOf(
+  id: string,
+  term: number,
+  stateStore: StateStore,
+  { desk }: Awaited<ReturnType<typeof workerOf>>,
+) {
   const answers: string[] = [];
   const proposed: Command[] = [];
   const call: Mesh['call'] = async (_, request) => {
@@ -63,8 +68,8 @@ function masterOf(id: string, term: number, tables: Tables, { desk }: Awaited<Re
     return fail({ code: 'NOT_LEADER', leader: null } as const);
   };
   const clock = new FakeClock();
-  const board = { abilities: {}, get: () => undefined };
-  const parts = { tables, board, call, propose, term: () => term, clock, logger: silentLogger };
+  const statusCache = { abilities: {}, get: () => undefined };
+  const parts = { stateStore, statusCache, call, propose, term: () => term, clock, logger: silentLogger };
   const dispatcher = new Dispatcher({ ...parts, vault: emptyVault, slowdowns: () => null, waiting: () => 0 });
   return { answers, proposed, dispatcher, reconciler: new Reconciler({ ...parts, dispatcher }) };
 }
@@ -72,17 +77,17 @@ function masterOf(id: string, term: number, tables: Tables, { desk }: Awaited<Re
 test("a deposed master cannot cancel its successor's runs, even if its node becomes leader again", async () => {
   await using bench = await WorkerBench.create();
   const worker = await workerOf(bench);
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(WORKER) });
-  const deposed = masterOf(OLD, 5, tables, worker);
+  const deposed = masterOf(OLD, 5, stateStore, worker);
 
-  const later = tablesWithTask();
+  const later = stateWithTask();
   later.apply({ type: 'member-put', member: memberOf(WORKER) });
   later.apply({ type: 'run-create', spec: spec('r'), assignment: assignment({ node: WORKER, term: 6 }) });
   worker.follow(NEW, 6);
-  const run = later.tables.run('r');
+  const run = later.stateStore.run('r');
   assert.ok(run);
-  const next = masterOf(NEW, 6, later.tables, worker);
+  const next = masterOf(NEW, 6, later.stateStore, worker);
   await next.dispatcher.send(run);
   await settled();
   assert.deepEqual(next.answers, ['dispatch: ok']);

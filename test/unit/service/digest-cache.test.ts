@@ -13,52 +13,52 @@ const digestOf = (commitIndex: number, term = 2, master = MASTER) => ({
 function setUp() {
   const clock = new FakeClock();
   const status = { leader: MASTER as string | null, term: 2, appliedIndex: 5 };
-  return { clock, status, board: new DigestCache({ status: () => status, clock }) };
+  return { clock, status, statusCache: new DigestCache({ status: () => status, clock }) };
 }
 
 test('a replayed digest is ignored, so a lagging node still knows that it lags', () => {
-  const { board } = setUp();
-  assert.ok(board.hear(digestOf(5)));
-  assert.ok(board.isCaughtUp());
-  assert.ok(board.hear(digestOf(9)));
-  assert.equal(board.hear(digestOf(5)), false);
-  assert.deepEqual([board.newest?.commitIndex, board.isCaughtUp()], [9, false]);
+  const { statusCache } = setUp();
+  assert.ok(statusCache.hear(digestOf(5)));
+  assert.ok(statusCache.isCaughtUp());
+  assert.ok(statusCache.hear(digestOf(9)));
+  assert.equal(statusCache.hear(digestOf(5)), false);
+  assert.deepEqual([statusCache.newest?.commitIndex, statusCache.isCaughtUp()], [9, false]);
 });
 
 test('only digests from the known leader of the current term are accepted', () => {
-  const { board, status } = setUp();
+  const { statusCache, status } = setUp();
   for (const other of [digestOf(9, 1), digestOf(9, 3), digestOf(9, 2, OTHER)])
-    assert.equal(board.hear(other), false);
-  assert.equal(board.newest, null);
-  assert.ok(board.hear(digestOf(5)));
+    assert.equal(statusCache.hear(other), false);
+  assert.equal(statusCache.newest, null);
+  assert.ok(statusCache.hear(digestOf(5)));
   status.term = 3;
   status.leader = OTHER;
-  assert.equal(board.isCaughtUp(), false);
-  assert.ok(board.hear(digestOf(4, 3, OTHER)), 'another term begins anew');
+  assert.equal(statusCache.isCaughtUp(), false);
+  assert.ok(statusCache.hear(digestOf(4, 3, OTHER)), 'another term begins anew');
   status.leader = null;
-  assert.equal(board.hear(digestOf(7, 3, OTHER)), false);
+  assert.equal(statusCache.hear(digestOf(7, 3, OTHER)), false);
 });
 
 test("an unchanged digest is accepted at most at the master's heartbeat rate", () => {
-  const { board, clock } = setUp();
-  assert.ok(board.hear(digestOf(5)));
-  assert.equal(board.hear(digestOf(5)), false);
+  const { statusCache, clock } = setUp();
+  assert.ok(statusCache.hear(digestOf(5)));
+  assert.equal(statusCache.hear(digestOf(5)), false);
   clock.advance(1000);
-  assert.ok(board.hear(digestOf(5)));
+  assert.ok(statusCache.hear(digestOf(5)));
 });
 
 test('staleness is measured from the last time the node was known to be caught up', () => {
-  const { clock, status, board } = setUp();
-  assert.equal(board.staleMs(), null);
-  board.hear(digestOf(5));
+  const { clock, status, statusCache } = setUp();
+  assert.equal(statusCache.staleMs(), null);
+  statusCache.hear(digestOf(5));
   clock.advance(1_000);
-  assert.equal(board.staleMs(), 1_000);
-  board.hear(digestOf(9));
+  assert.equal(statusCache.staleMs(), 1_000);
+  statusCache.hear(digestOf(9));
   clock.advance(1_000);
-  assert.equal(board.staleMs(), 2_000, 'four entries are on their way');
+  assert.equal(statusCache.staleMs(), 2_000, 'four entries are on their way');
   status.appliedIndex = 9;
-  assert.equal(board.staleMs(), 1_000);
+  assert.equal(statusCache.staleMs(), 1_000);
   status.leader = null;
   clock.advance(60_000);
-  assert.equal(board.staleMs(), 61_000);
+  assert.equal(statusCache.staleMs(), 61_000);
 });

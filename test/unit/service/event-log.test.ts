@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EventLog } from '../../../node/service/events/event-log.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { ClusterEvent, type EventFilter } from '../../../protocols/schema/event.ts';
@@ -10,8 +10,8 @@ import type { Profile } from '../../../protocols/schema/task.ts';
 import { memberOf, peerId } from '../../builders/nouns.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { SimNode } from '../../simulation/sim-node.ts';
-import { tablesWorkload } from '../../simulation/workload.ts';
-import { assignment, candidate, EXPIRE, finish, spec, TASK, tablesWithTask } from '../state/fixtures.ts';
+import { stateWorkload } from '../../simulation/workload.ts';
+import { assignment, candidate, EXPIRE, finish, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 const ALL: EventFilter = { type: null, run: null, task: null, node: null, within: null };
 const [M1, M2] = [peerId('m1'), peerId('m2')];
@@ -27,8 +27,8 @@ function allOf(log: EventLog, after = 0, filter = ALL): ClusterEvent[] {
 }
 
 function setUp(options: ConstructorParameters<typeof EventLog>[0] = {}) {
-  const { tables, apply } = tablesWithTask();
-  const log = new EventLog(options, { tables });
+  const { stateStore, apply } = stateWithTask();
+  const log = new EventLog(options, { stateStore });
   const tell = (...commands: readonly Command[]): readonly ClusterEvent[] => {
     const { last } = log;
     for (const command of commands) apply(command);
@@ -39,7 +39,7 @@ function setUp(options: ConstructorParameters<typeof EventLog>[0] = {}) {
   };
   join(M1, 'one.example');
   join(M2, 'two');
-  return { tables, apply, log, tell };
+  return { stateStore, apply, log, tell };
 }
 
 const about = { runId: 'r1', taskId: TASK.id, functionName: TASK.name, purpose: 'run' } as const;
@@ -206,9 +206,9 @@ test('events are filtered by type, run, task and node, and missed events are alw
 test('a node restored from a snapshot reports the same later events as one with the whole log, and the gap', () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 4; seed += 1) {
-    const workload = tablesWorkload(prng(seed));
-    const [whole, late] = [new Tables(), new Tables()];
-    const logs = [new EventLog({}, { tables: whole }), new EventLog({}, { tables: late })] as const;
+    const workload = stateWorkload(prng(seed));
+    const [whole, late] = [new StateStore(), new StateStore()];
+    const logs = [new EventLog({}, { stateStore: whole }), new EventLog({}, { stateStore: late })] as const;
     const image = 200 * seed;
     for (let index = 1; index <= 1_500; index += 1) {
       const command = workload.nextCommand({} as SimNode);
@@ -234,12 +234,12 @@ test('a node restored from a snapshot reports the same later events as one with 
 });
 
 test('replaying the log does not deliver events twice', () => {
-  const { log, apply, tables } = setUp();
+  const { log, apply, stateStore } = setUp();
   apply({ type: 'run-create', spec: spec('r1'), assignment: null });
   const { last } = log;
-  tables.reset();
+  stateStore.reset();
   const again = { type: 'member-put', member: memberOf(M1, { name: 'one.example' }) } as const;
-  tables.apply(encodeCommand(again), 2);
+  stateStore.apply(encodeCommand(again), 2);
   assert.deepEqual(allOf(log, last), []);
   assert.deepEqual(
     allOf(log, 0).map(({ type }) => type),

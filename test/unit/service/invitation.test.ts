@@ -21,7 +21,7 @@ async function told(error: JoinFailure, lastsMs = 0) {
     master: () => null,
     clusterId: () => 'c',
     knownPeers: () => [],
-    tables: { member: (id) => (id === MEMBER ? memberOf(MEMBER) : undefined) },
+    stateStore: { member: (id) => (id === MEMBER ? memberOf(MEMBER) : undefined) },
     clock,
     logger: { ...silentLogger, info: (fields) => logged.push(fields) },
     mesh: {

@@ -7,10 +7,10 @@ import { BlobKeeper } from '../../../node/store/blob-keeper.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { Fleet, type Node } from '../mesh/fleet.ts';
-import { candidate, tablesWithTask } from '../state/fixtures.ts';
+import { candidate, stateWithTask } from '../state/fixtures.ts';
 
 function follow(node: Node, voters: readonly string[]) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const host = new FakeModelHost();
   const shelf = Object.assign(node.shelf, {
     looksWhole: async (sha256: string) => node.shelf.has(sha256),
@@ -18,7 +18,7 @@ function follow(node: Node, voters: readonly string[]) {
     remove: async (sha256: string) => node.shelf.blobs.delete(sha256),
     verify: async (sha256: string) => node.shelf.has(sha256),
   });
-  const shared = { tables, shelf, clock: systemClock, logger: silentLogger };
+  const shared = { stateStore, shelf, clock: systemClock, logger: silentLogger };
   const files = new BlobKeeper(
     { maxBytes: 1024 ** 2 },
     {

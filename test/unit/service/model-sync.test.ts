@@ -6,10 +6,10 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { MemoryShelf } from '../mesh/fleet.ts';
-import { candidate, TASK, tablesWithTask } from '../state/fixtures.ts';
+import { candidate, stateWithTask, TASK } from '../state/fixtures.ts';
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const host = new FakeModelHost();
   const shelf = new MemoryShelf();
@@ -18,7 +18,7 @@ function setUp() {
   const verified: string[] = [];
   let changes = 0;
   const keeper = new ModelSync({
-    tables,
+    stateStore,
     host,
     clock,
     shelf: Object.assign(shelf, {
@@ -54,7 +54,7 @@ function setUp() {
     await settled();
   };
   return {
-    tables,
+    stateStore,
     apply,
     clock,
     host,

@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import type { RunProgress } from '../../../node/rest/backend.ts';
 import { progressOf } from '../../../node/service/events/run-progress.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { assignment, EXPIRE, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, EXPIRE, finish, spec, stateWithTask } from '../state/fixtures.ts';
 
 test('each placement and each end of a run is reported once, with its wait or execution time', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const heard: (RunProgress | null)[] = [];
-  tables.onApplied((command, result) => heard.push(progressOf(command, result, tables)));
+  stateStore.onApplied((command, result) => heard.push(progressOf(command, result, stateStore)));
   const tell = (...commands: readonly Command[]) => {
     for (const command of commands) apply(command);
     return heard.splice(0);

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RunWatch } from '../../../node/service/run-watch.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 
 test('waiters for a run and for its speculative attempt both wake on the entry that ends them', async () => {
-  const { tables, apply } = tablesWithTask();
-  const watch = new RunWatch({ tables, clock: new FakeClock() });
+  const { stateStore, apply } = stateWithTask();
+  const watch = new RunWatch({ stateStore, clock: new FakeClock() });
   apply({ type: 'run-create', spec: spec('r', { race: true }), assignment: assignment() });
   const rivalOf = { runId: 'r', expectedMs: 1 };
   apply({ type: 'run-create', spec: spec('s', { rivalOf }), assignment: assignment() });

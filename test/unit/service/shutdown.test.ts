@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import { GracefulShutdown } from '../../../node/daemon/shutdown.ts';
 import { pause } from '../../../node/lib/pause.ts';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Fence } from '../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { tablesWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../state/fixtures.ts';
 
 const HELD = { runId: 'r', attempt: 1, term: 1, domain: 0, ways: 1, phase: 'running' } as const;
 const { domain: _, ways: __, phase: ___, ...FENCE } = HELD;
@@ -22,7 +22,7 @@ function setUp(runs: number) {
   if (runs === 0) idle.resolve();
   let leads = true;
   const progress = new Map([['b', { matchIndex: 1, nextIndex: 2, active: true, caughtUp: true }]]);
-  const farewell = new GracefulShutdown(
+  const shutdown = new GracefulShutdown(
     { drainTimeout: 30_000 },
     {
       consensus: {
@@ -53,28 +53,28 @@ function setUp(runs: number) {
         await pause(clock, 100);
         did.push(`gives back ${runId}`);
       },
-      tables: tablesWithTask().tables,
-      board: new CapacityBoard({ clock, logger: silentLogger }),
+      stateStore: stateWithTask().stateStore,
+      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
       clock,
       logger: silentLogger,
     },
   );
   const hurry = new AbortController();
-  const said = farewell.say(hurry.signal).then(() => did.push('is gone'));
+  const said = shutdown.say(hurry.signal).then(() => did.push('is gone'));
   const end = (): void => {
     held.length = 0;
     idle.resolve();
   };
-  return { clock, did, said, end, hurry, farewell, elect: () => (leads = true) };
+  return { clock, did, said, end, hurry, shutdown, elect: () => (leads = true) };
 }
 
 const FIRST = ['takes nothing new', 'says so', 'hands over to b'];
 
 test('a leader without runs transfers leadership and stops immediately', async () => {
-  const { did, said, farewell } = setUp(0);
+  const { did, said, shutdown } = setUp(0);
   await said;
   assert.deepEqual(did, [...FIRST, 'is gone']);
-  assert.match(farewell.trouble ?? '', /being stopped/);
+  assert.match(shutdown.trouble ?? '', /being stopped/);
 });
 
 test('a node waits for its runs, and transfers leadership again if it was re-elected meanwhile', async () => {

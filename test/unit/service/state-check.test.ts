@@ -4,27 +4,27 @@ import { StateCheck } from '../../../node/service/status/state-check.ts';
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import { peerId } from '../../builders/nouns.ts';
 import { eventually } from '../../support/eventually.ts';
-import { spec, tablesWithTask } from '../state/fixtures.ts';
+import { spec, stateWithTask } from '../state/fixtures.ts';
 
 const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
 
 /** A node whose digests carry the latest checksum of `master`. */
 function nodeWith(master: () => StateCheck | null) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const heard = (): ClusterDigest | null => {
     const checksum = master()?.newest;
     const digest = { term: 1, master: peerId('master'), commitIndex: 1, versions, queued: 0, running: 0 };
     return { ...digest, ...(checksum && { checksum }) };
   };
-  const check = new StateCheck({ changes: 10 }, { tables, heard });
+  const check = new StateCheck({ changes: 10 }, { stateStore, heard });
   check.start();
   const run = (id: string): void => void apply({ type: 'run-create', spec: spec(id), assignment: null });
-  return { tables, check, run };
+  return { stateStore, check, run };
 }
 
 test('a long queue is checksummed less often', async (t) => {
-  const { tables, check, run } = nodeWith(() => null);
-  t.mock.getter(tables, 'queueLength', () => 20_000);
+  const { stateStore, check, run } = nodeWith(() => null);
+  t.mock.getter(stateStore, 'queueLength', () => 20_000);
   for (let id = 0; id < 45; id += 1) run(`r${id}`);
   await eventually('a checksum', () => check.newest !== undefined);
   assert.equal(check.newest?.number, 4);
@@ -47,8 +47,8 @@ test('checksums are compared at the same change count, also after a snapshot, an
   );
 
   const restored = nodeWith(() => master.check);
-  const image = restored.tables.restore();
-  for (const chunk of master.tables.snapshot()) image.take(chunk);
+  const image = restored.stateStore.restore();
+  for (const chunk of master.stateStore.snapshot()) image.take(chunk);
   image.finish();
   for (let id = 15; id < 25; id += 1) for (const { run } of [master, restored]) run(`r${id}`);
   await eventually('the next', () => [master, restored].every(({ check }) => check.newest?.number === 2));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TokenAuthenticator } from '../../../node/service/token-auth.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -14,13 +14,13 @@ const [SELF, PEER, WORKER] = [peerId('self'), peerId('peer'), peerId('worker')];
 const OWN = 'the own token of this node';
 
 function setUp({ mayLag = false } = {}) {
-  const tables = new Tables();
+  const stateStore = new StateStore();
   const clock = new FakeClock();
   const options = { self: SELF, name: 'me', apiToken: apiTokenHash(OWN) };
-  const bearers = new TokenAuthenticator(options, { tables, mayLag: () => mayLag, clock });
-  const ask = (token: string, mayWait = async () => {}) => bearers.bearer(token, mayWait);
-  const apply = (command: Command) => tables.apply(encodeCommand(command), 0);
-  return { tables, clock, bearers, ask, apply };
+  const authenticator = new TokenAuthenticator(options, { stateStore, mayLag: () => mayLag, clock });
+  const ask = (token: string, mayWait = async () => {}) => authenticator.bearer(token, mayWait);
+  const apply = (command: Command) => stateStore.apply(encodeCommand(command), 0);
+  return { stateStore, clock, authenticator, ask, apply };
 }
 const put = (token: string, changes = {}): Command => ({
   type: 'api-token-put',
@@ -56,7 +56,7 @@ test('a token id, a token hash or a join token does not authenticate', async () 
 });
 
 test("a node's token has admin scope for a voter, submit scope for a worker, and none after removal", async () => {
-  const { ask, bearers, apply } = setUp();
+  const { ask, authenticator, apply } = setUp();
   apply(row(PEER, 'token of the peer'));
   apply(row(WORKER, 'token of the worker', { mayVote: false }));
   const scopeOf = async (token: string) => {
@@ -67,19 +67,19 @@ test("a node's token has admin scope for a voter, submit scope for a worker, and
     [await scopeOf('token of the peer'), await scopeOf('token of the worker')],
     ['admin', 'submit'],
   );
-  assert.equal(bearers.nodePrincipal(WORKER)?.scope, 'submit');
+  assert.equal(authenticator.nodePrincipal(WORKER)?.scope, 'submit');
   apply({ type: 'member-remove', id: PEER, atMs: 5 });
   assert.equal(await scopeOf('token of the peer'), 'UNKNOWN_TOKEN');
-  assert.equal(bearers.nodePrincipal(PEER), null);
+  assert.equal(authenticator.nodePrincipal(PEER), null);
 });
 
 test('a worker gains no scope by putting another token in its member row', async () => {
-  const { ask, bearers, apply } = setUp();
+  const { ask, authenticator, apply } = setUp();
   apply(put('token of a reader', { scope: 'read' }));
   apply(row(PEER, 'token of the peer'));
   for (const claimed of ['token of a reader', 'token of the peer']) {
     apply(row(WORKER, claimed, { mayVote: false }));
-    assert.equal(bearers.nodePrincipal(WORKER)?.scope, 'submit');
+    assert.equal(authenticator.nodePrincipal(WORKER)?.scope, 'submit');
     const known = await ask(claimed);
     assert.equal(known.ok && known.value.scope, claimed === 'token of a reader' ? 'read' : 'admin');
   }
@@ -127,9 +127,9 @@ test('requests with unknown tokens are rate-limited before they wait, and the wa
 });
 
 test('an access key needs its whole id, and expires with its token', async () => {
-  const { bearers, apply, clock } = setUp();
+  const { authenticator, apply, clock } = setUp();
   const { key, verifier } = issueAccessKey('with a key');
-  const ask = (id: string) => bearers.accessKey(id, async () => {});
+  const ask = (id: string) => authenticator.accessKey(id, async () => {});
   apply(put('with a key', { accessKey: verifier, tenant: 'acme', expiresAtMs: clock.nowMs() + 1000 }));
   apply(put('without a key'));
   const known = await ask(key.id);
@@ -141,7 +141,7 @@ test('an access key needs its whole id, and expires with its token', async () =>
 });
 
 test('an access key of an earlier release can only invoke, whatever the scope of its token', async () => {
-  const { bearers, apply } = setUp();
+  const { authenticator, apply } = setUp();
   for (const [scope, manages, expected] of [
     ['admin', false, 'submit'],
     ['operate', false, 'submit'],
@@ -151,7 +151,7 @@ test('an access key of an earlier release can only invoke, whatever the scope of
     const text = `${scope} ${manages}`;
     const { key, verifier } = issueAccessKey(text);
     apply(put(text, { scope, accessKey: { ...verifier, ...(manages && { manages }) } }));
-    const known = await bearers.accessKey(key.id, async () => {});
+    const known = await authenticator.accessKey(key.id, async () => {});
     assert.equal(known.ok && known.value.principal.scope, expected, text);
   }
 });

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
-import { assignment, finish, spec, tablesWithTask } from './fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from './fixtures.ts';
 
 const NODES = ['node-a', 'node-b'];
 const DOMAINS = [0, 1];
@@ -26,16 +26,18 @@ const demand: fc.Arbitrary<Partial<RunSpec>> = fc.constantFrom(
 const attempts = fc.integer({ min: 1, max: 3 });
 
 /** Most of them by the fence that the run has: those that are stale change nothing. */
-const anyStep: fc.Arbitrary<(tables: Tables) => Command> = fc.oneof(
+const anyStep: fc.Arbitrary<(stateStore: StateStore) => Command> = fc.oneof(
   fc
     .record({ id: ids, demand, placed: fc.option(placement) })
     .map(({ id, demand: wanted, placed }) => (): Command => {
       return { type: 'run-create', spec: spec(id, wanted), assignment: placed && assignment(placed) };
     }),
-  fc.record({ runId: ids, placement }).map(({ runId, placement: where }) => (tables: Tables): Command => {
-    const attempt = (tables.run(runId)?.attempts ?? 0) + 1;
-    return { type: 'run-assign', runId, assignment: assignment({ ...where, attempt }) };
-  }),
+  fc
+    .record({ runId: ids, placement })
+    .map(({ runId, placement: where }) => (stateStore: StateStore): Command => {
+      const attempt = (stateStore.run(runId)?.attempts ?? 0) + 1;
+      return { type: 'run-assign', runId, assignment: assignment({ ...where, attempt }) };
+    }),
   fc
     .record({ runId: ids, attempt: attempts })
     .map((fence) => (): Command => ({ type: 'run-start', term: 1, atMs: 5, ...fence })),
@@ -44,30 +46,30 @@ const anyStep: fc.Arbitrary<(tables: Tables) => Command> = fc.oneof(
       () =>
         finish(runId, attempt),
   ),
-  fc.record({ runId: ids }).map(({ runId }) => (tables: Tables): Command => {
-    const attempt = tables.run(runId)?.attempts ?? 1;
+  fc.record({ runId: ids }).map(({ runId }) => (stateStore: StateStore): Command => {
+    const attempt = stateStore.run(runId)?.attempts ?? 1;
     return { type: 'run-requeue', runId, attempt, reason: 'refused', atMs: 6 };
   }),
   ids.map((runId) => (): Command => ({ type: 'run-cancel', runId, atMs: 7 })),
   fc.constant((): Command => ({ type: 'runs-forget', endedBeforeMs: 0, keep: 0 })),
 );
 
-function checkIndexes(tables: Tables): void {
-  const active = [...tables.runs()].filter((run) => !isTerminal(run));
+function checkIndexes(stateStore: StateStore): void {
+  const active = [...stateStore.runs()].filter((run) => !isTerminal(run));
   const placed = active.filter(isPlaced);
   const queued = active.filter((run) => !isPlaced(run));
-  assert.deepEqual(tables.activeRuns(), active);
-  assert.deepEqual([tables.placedCount, tables.queueLength], [placed.length, queued.length]);
+  assert.deepEqual(stateStore.activeRuns(), active);
+  assert.deepEqual([stateStore.placedCount, stateStore.queueLength], [placed.length, queued.length]);
   for (const node of NODES) {
     const there = placed.filter((run) => run.assignment?.node === node);
-    assert.equal(tables.lent.runsOn(node), there.length);
+    assert.equal(stateStore.lent.runsOn(node), there.length);
     for (const domain of DOMAINS) {
       const here = there.filter((run) => run.assignment?.domain === domain);
       const own = here.filter((run) => run.spec.sensitive);
       const yielding = here.filter((run) => run.spec.yields === true);
       const waysOf = (runs: readonly Run[]): number =>
         runs.reduce((sum, run) => sum + (run.assignment?.ways ?? 0), 0);
-      const lent = tables.lent.on(node).get(domain);
+      const lent = stateStore.lent.on(node).get(domain);
       assert.equal(lent === undefined, here.length === 0);
       if (lent === undefined) continue;
       assert.deepEqual(lent, {
@@ -87,18 +89,18 @@ test('indexes of active runs are what a look at all runs gives, after any comman
   const waiting = fc.array(demand, { minLength: 5, maxLength: 10 });
   fc.assert(
     fc.property(waiting, fc.array(anyStep, { maxLength: 80, size: 'max' }), (demands, steps) => {
-      const { tables, apply } = tablesWithTask();
+      const { stateStore, apply } = stateWithTask();
       demands.forEach((wanted, index) => {
         apply({ type: 'run-create', spec: spec(`r${index + 1}`, wanted), assignment: null });
       });
-      checkIndexes(tables);
+      checkIndexes(stateStore);
       for (const step of steps) {
-        apply(step(tables));
-        checkIndexes(tables);
+        apply(step(stateStore));
+        checkIndexes(stateStore);
       }
-      const copy = new Tables();
+      const copy = new StateStore();
       const restoration = copy.restore();
-      for (const chunk of tables.snapshot()) restoration.take(chunk);
+      for (const chunk of stateStore.snapshot()) restoration.take(chunk);
       restoration.finish();
       checkIndexes(copy);
       copy.reset();

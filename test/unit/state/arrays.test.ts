@@ -5,7 +5,7 @@ import { expiresAtMs, planEviction, releasable } from '../../../node/master/arra
 import { ArrayTable } from '../../../node/state/arrays.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { ArrayCommand, ArraySpec } from '../../../protocols/schema/array.ts';
 import type { RunState } from '../../../protocols/schema/run.ts';
 import { specOf } from '../../builders/nouns.ts';
@@ -103,17 +103,17 @@ test('a retry applies once per key, and inputs are kept until all items succeed'
 });
 
 test('a snapshot restores full-size arrays as they were when it was taken', () => {
-  const tables = new Tables();
-  const apply = (command: ArrayCommand) => assert.ok(tables.apply(encodeCommand(command), 1).ok);
+  const stateStore = new StateStore();
+  const apply = (command: ArrayCommand) => assert.ok(stateStore.apply(encodeCommand(command), 1).ok);
   for (const id of ['a', 'b', 'c']) {
     apply(create({ id, size: 100_000 }));
     for (let chunk = 0; chunk < 10; chunk++)
       apply(append(chunk * 10_000, Array(10_000).fill(String(chunk)), id));
   }
   apply({ type: 'array-reject', ...target, indexes: [7], state: 'failed', error: 'no task' });
-  const [snapshot, fingerprint] = [tables.snapshot(), tables.fingerprint()];
+  const [snapshot, fingerprint] = [stateStore.snapshot(), stateStore.fingerprint()];
   apply({ type: 'array-cancel', ...target });
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoration = copy.restore();
   for (const chunk of snapshot) restoration.take(chunk);
   restoration.finish();

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberOf, peerId } from '../../builders/nouns.ts';
-import { tablesWithTask } from './fixtures.ts';
+import { stateWithTask } from './fixtures.ts';
 
 test('a member is drained until it is told otherwise, or removed', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const id = peerId('a');
   const drain = (drained: boolean) => apply({ type: 'member-drain', id, drained, atMs: 1 });
   assert.deepEqual(drain(true), { ok: false, code: 'NOT_FOUND' });
   apply({ type: 'member-put', member: memberOf(id) });
-  assert.deepEqual([drain(true), tables.isDrained(id)], [{ ok: true }, true]);
+  assert.deepEqual([drain(true), stateStore.isDrained(id)], [{ ok: true }, true]);
   // News of its address don't change that.
   apply({ type: 'member-put', member: memberOf(id, { addresses: ['/ip4/10.0.0.9/tcp/1'] }) });
-  assert.equal(tables.isDrained(id), true);
-  assert.deepEqual([drain(false), tables.isDrained(id)], [{ ok: true }, false]);
+  assert.equal(stateStore.isDrained(id), true);
+  assert.deepEqual([drain(false), stateStore.isDrained(id)], [{ ok: true }, false]);
   drain(true);
   apply({ type: 'member-remove', id, atMs: 2 });
-  assert.equal(tables.isDrained(id), false);
+  assert.equal(stateStore.isDrained(id), false);
 });

@@ -1,5 +1,5 @@
 import { encodeCommand } from '../../../node/state/commands.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { ModelVersion } from '../../../protocols/schema/model.ts';
 import type { Assignment, RunResult, RunSpec } from '../../../protocols/schema/run.ts';
@@ -28,18 +28,18 @@ export function assignment(changes: Partial<Assignment> = {}): Assignment {
 }
 
 /** Tables with one task, and a function that applies commands to them as the log would. */
-export function tablesWithTask(options: ConstructorParameters<typeof Tables>[0] = {}): {
-  readonly tables: Tables;
-  readonly apply: (command: Command) => ReturnType<Tables['apply']>;
+export function stateWithTask(options: ConstructorParameters<typeof StateStore>[0] = {}): {
+  readonly stateStore: StateStore;
+  readonly apply: (command: Command) => ReturnType<StateStore['apply']>;
 } {
-  const tables = new Tables(options);
+  const stateStore = new StateStore(options);
   let index = 0;
-  const apply = (command: Command): ReturnType<Tables['apply']> => {
+  const apply = (command: Command): ReturnType<StateStore['apply']> => {
     index += 1;
-    return tables.apply(encodeCommand(command), index);
+    return stateStore.apply(encodeCommand(command), index);
   };
   apply({ type: 'task-create', task: TASK });
-  return { tables, apply };
+  return { stateStore, apply };
 }
 
 export const LLC = { ways: 16, wayBytes: 1024, cpuModel: 'test' } as const;

@@ -3,19 +3,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeRows, encodeRows } from '../../../node/state/image.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { SimNode } from '../../simulation/sim-node.ts';
-import { tablesWorkload } from '../../simulation/workload.ts';
+import { stateWorkload } from '../../simulation/workload.ts';
 import { cases } from '../../support/thorough.ts';
-import { tablesWithTask } from './fixtures.ts';
+import { stateWithTask } from './fixtures.ts';
 
 const NOBODY = {} as SimNode;
 
-function restored(tables: Tables, options: ConstructorParameters<typeof Tables>[0]): Tables {
-  const copy = new Tables(options);
+function restored(stateStore: StateStore, options: ConstructorParameters<typeof StateStore>[0]): StateStore {
+  const copy = new StateStore(options);
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
   return copy;
 }
@@ -23,8 +23,8 @@ function restored(tables: Tables, options: ConstructorParameters<typeof Tables>[
 test('tables from an image are the same, and go on alike', () => {
   for (let seed = 1; seed <= cases(12); seed += 1) {
     const options = { keptFinishedRuns: 20 };
-    const workload = tablesWorkload(prng(seed));
-    const original = new Tables(options);
+    const workload = stateWorkload(prng(seed));
+    const original = new StateStore(options);
     let copy = original;
     for (let index = 1; index <= 1_500; index += 1) {
       const command = workload.nextCommand(NOBODY);
@@ -40,12 +40,12 @@ test('tables from an image are the same, and go on alike', () => {
 });
 
 test('an image is of the moment in which it was asked for, however late it is read', () => {
-  const { tables, apply } = tablesWithTask();
-  const before = tables.fingerprint();
-  const chunks = tables.snapshot();
-  apply({ type: 'task-create', task: { ...tables.tasks()[0], id: 'later' } as never });
-  assert.notEqual(tables.fingerprint(), before);
-  const copy = new Tables();
+  const { stateStore, apply } = stateWithTask();
+  const before = stateStore.fingerprint();
+  const chunks = stateStore.snapshot();
+  apply({ type: 'task-create', task: { ...stateStore.tasks()[0], id: 'later' } as never });
+  assert.notEqual(stateStore.fingerprint(), before);
+  const copy = new StateStore();
   const restoration = copy.restore();
   for (const chunk of chunks) restoration.take(chunk);
   assert.ok(copy.isEmpty, 'nothing changes before it is finished');
@@ -54,13 +54,13 @@ test('an image is of the moment in which it was asked for, however late it is re
 });
 
 test('what is no chunk, or of a later version, is refused and changes nothing', () => {
-  const { tables } = tablesWithTask();
-  const before = tables.fingerprint();
+  const { stateStore } = stateWithTask();
+  const before = stateStore.fingerprint();
   const [chunk] = encodeRows([{ type: 'finished', ids: ['r'] }]);
   assert.ok(chunk);
   assert.deepEqual(decodeRows(chunk), [{ type: 'finished', ids: ['r'] }]);
   for (const bytes of [new Uint8Array(), Uint8Array.of(2, ...chunk.subarray(1)), chunk.subarray(0, -1)])
-    assert.throws(() => tables.restore().take(bytes));
+    assert.throws(() => stateStore.restore().take(bytes));
   assert.throws(() => decodeRows(Uint8Array.of(9)), /later version/);
-  assert.equal(tables.fingerprint(), before);
+  assert.equal(stateStore.fingerprint(), before);
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { find, revisionOf } from '../../../node/master/lambda/lookup.ts';
 import { createUrl, deleteUrl, urlOf } from '../../../node/master/lambda/resources.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { LambdaResource, LambdaVersion } from '../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -24,9 +24,9 @@ const PUBLIC: LambdaResource = {
 };
 
 function setUp() {
-  const tables = new Tables();
+  const stateStore = new StateStore();
   const apply = (command: Command) => {
-    const result = tables.apply(encodeCommand(command), 0);
+    const result = stateStore.apply(encodeCommand(command), 0);
     return result.ok || result.code;
   };
   apply({ type: 'feature-level', level: 4, members: [] });
@@ -40,18 +40,19 @@ function setUp() {
   const put = (resource: LambdaResource) => apply({ type: 'lambda-resource-put', resource, revision: 'r2' });
   const remove = (taskId: string) => apply({ type: 'task-delete', taskId, keepsVersions: true });
   const lookUp = (qualifier: string | null, name = 'f') => {
-    const found = find(tables, { tenant: 'default', name, qualifier });
+    const found = find(stateStore, { tenant: 'default', name, qualifier });
     return found.ok ? found.value : null;
   };
-  return { tables, apply, add, put, remove, lookUp };
+  return { stateStore, apply, add, put, remove, lookUp };
 }
-const versions = (tables: Tables) => tables.versionsOf('f').map(({ id, version }) => `${id}@${version}`);
+const versions = (stateStore: StateStore) =>
+  stateStore.versionsOf('f').map(({ id, version }) => `${id}@${version}`);
 
 test('an update takes the number of an unpublished version, and of no other', () => {
-  const { tables, apply, add, lookUp } = setUp();
+  const { stateStore, apply, add, lookUp } = setUp();
   add('a', 'unpublished');
   add('b', 'unpublished');
-  assert.deepEqual([versions(tables), lookUp('1'), lookUp('$LATEST')?.task.id], [['b@1'], null, 'b']);
+  assert.deepEqual([versions(stateStore), lookUp('1'), lookUp('$LATEST')?.task.id], [['b@1'], null, 'b']);
   assert.equal(apply({ type: 'task-publish', taskId: 'a' }), 'NOT_FOUND');
   apply({ type: 'task-publish', taskId: 'b' });
   add('c', 'unpublished');
@@ -59,7 +60,7 @@ test('an update takes the number of an unpublished version, and of no other', ()
   add('e', 'unpublished');
   add('deployed');
   add('g', 'unpublished');
-  assert.deepEqual(versions(tables), ['b@1', 'd@2', 'e@3', 'deployed@4', 'g@5']);
+  assert.deepEqual(versions(stateStore), ['b@1', 'd@2', 'e@3', 'deployed@4', 'g@5']);
   assert.deepEqual(
     ['1', '2', '3', '4', '5'].map((each) => lookUp(each)?.task.id),
     ['b', 'd', undefined, 'deployed', undefined],
@@ -67,35 +68,35 @@ test('an update takes the number of an unpublished version, and of no other', ()
 });
 
 test('a superseded version never comes back, also after a snapshot', () => {
-  const { tables, apply, add, remove } = setUp();
+  const { stateStore, apply, add, remove } = setUp();
   add('a', 'published');
   add('b', 'unpublished');
   add('c', 'unpublished');
   assert.equal(apply({ type: 'alias-put', alias: aliasOf('f', 'b'), replaces: null }), 'NOT_FOUND');
   remove('c');
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
-  for (const each of [tables, copy])
+  for (const each of [stateStore, copy])
     assert.deepEqual([each.taskNamed('f')?.id, versions(each)], ['a', ['a@1']]);
   apply({ type: 'alias-put', alias: aliasOf('f', null), replaces: null });
   assert.equal(remove('b'), true);
 });
 
 test('an alias publishes the version that it points to', () => {
-  const { tables, apply, add, lookUp } = setUp();
+  const { stateStore, apply, add, lookUp } = setUp();
   add('a', 'unpublished');
   apply({ type: 'alias-put', alias: aliasOf('f', 'a'), replaces: null });
   add('b', 'unpublished');
-  assert.deepEqual([versions(tables), lookUp('1')?.task.id], [['a@1', 'b@2'], 'a']);
+  assert.deepEqual([versions(stateStore), lookUp('1')?.task.id], [['a@1', 'b@2'], 'a']);
 });
 
 test('a URL ends with its function or alias, and an alias shows its access', () => {
-  const { tables, apply, add, put, remove } = setUp();
+  const { stateStore, apply, add, put, remove } = setUp();
   const ofAlias = { ...PUBLIC, alias: 'live', url: { ...URL, label: 'f--live' } };
   const key = { tenant: 'default', functionName: 'f', name: 'live' };
-  const hosts = () => ['f', 'f--live'].filter((label) => tables.lambdaResources.at('default', label));
+  const hosts = () => ['f', 'f--live'].filter((label) => stateStore.lambdaResources.at('default', label));
   assert.equal(put(PUBLIC), 'NOT_FOUND');
   add('a');
   assert.deepEqual([put(PUBLIC), put(ofAlias)], [true, 'NOT_FOUND']);
@@ -105,9 +106,9 @@ test('a URL ends with its function or alias, and an alias shows its access', () 
   const routeSet = { name: 'f', tenant: 'default', routes: [route], updatedAtMs: 1 };
   assert.equal(apply({ type: 'routes-put', routeSet }), 'EXISTS');
   put({ ...ofAlias, statements: [] });
-  assert.equal(tables.aliases.get(key)?.url, 'token');
+  assert.equal(stateStore.aliases.get(key)?.url, 'token');
   put(ofAlias);
-  assert.deepEqual([tables.aliases.get(key)?.url, hosts()], ['public', ['f', 'f--live']]);
+  assert.deepEqual([stateStore.aliases.get(key)?.url, hosts()], ['public', ['f', 'f--live']]);
   apply({ type: 'alias-put', alias: aliasOf('f', 'a', { url: 'none' }), replaces: 'r2' });
   assert.deepEqual(hosts(), ['f']);
   put(ofAlias);

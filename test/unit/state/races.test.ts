@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { webhookOf } from '../../builders/nouns.ts';
-import { assignment, finish, LLC, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const FIRST = assignment({ node: 'node-a', ways: 4, atMs: 1_000 });
 const SECOND = assignment({ node: 'node-b', ways: 2, atMs: 61_000 });
@@ -28,11 +28,11 @@ const requeue = (runId: string): Command => ({
 
 /** A run that takes too long on node-a, and whose second attempt is on node-b. */
 function race(changes: Partial<RunSpec> = {}) {
-  const made = tablesWithTask();
+  const made = stateWithTask();
   const wish = spec('r', { race: true, ...changes });
   made.apply({ type: 'run-create', spec: wish, assignment: FIRST });
   assert.deepEqual(made.apply(enter), { ok: true, runId: 's' });
-  const statesOf = () => ['r', 's'].map((id) => made.tables.run(id)?.state);
+  const statesOf = () => ['r', 's'].map((id) => made.stateStore.run(id)?.state);
   return { ...made, statesOf };
 }
 
@@ -41,34 +41,34 @@ const STALE = { ok: false, code: 'STALE' } as const;
 
 describe('whichever attempt succeeds first gives the result', () => {
   test('the second: the run has its node, times and output, and counts it as an attempt', () => {
-    const { tables, apply, statesOf } = race();
+    const { stateStore, apply, statesOf } = race();
     assert.deepEqual(apply(bySecond), OK);
     assert.deepEqual(statesOf(), ['succeeded', 'succeeded']);
-    const run = tables.run('r');
+    const run = stateStore.run('r');
     assert.deepEqual([run?.attempts, run?.assignment], [2, { ...SECOND, attempt: 2 }]);
     assert.deepEqual([run?.result?.exitStatus, run?.startedAtMs, run?.finishedAtMs], [0, 1_500, 70_000]);
     const rival = { runId: 's', node: 'node-b', afterMs: 60_000, expectedMs: 20_000, beaten: FIRST };
     assert.deepEqual(run?.rival, rival);
-    assert.deepEqual(tables.activeRuns(), []);
+    assert.deepEqual(stateStore.activeRuns(), []);
     assert.deepEqual([apply(byFirst()), apply(bySecond), apply(finish('s'))], [STALE, STALE, STALE]);
-    assert.equal(tables.runTimes(TASK.id)[0]?.times.length, 1, 'its time is known once');
+    assert.equal(stateStore.runTimes(TASK.id)[0]?.times.length, 1, 'its time is known once');
   });
 
   test('the first: the second is cancelled with it', () => {
-    const { tables, apply, statesOf } = race();
+    const { stateStore, apply, statesOf } = race();
     assert.deepEqual(apply(byFirst()), OK);
     assert.deepEqual(statesOf(), ['succeeded', 'cancelled']);
-    assert.deepEqual([tables.run('r')?.result?.exitStatus, tables.run('r')?.assignment], [3, FIRST]);
-    assert.match(tables.run('s')?.error ?? '', /raced was over first/);
+    assert.deepEqual([stateStore.run('r')?.result?.exitStatus, stateStore.run('r')?.assignment], [3, FIRST]);
+    assert.match(stateStore.run('s')?.error ?? '', /raced was over first/);
     assert.deepEqual(apply(bySecond), STALE);
   });
 
   test('the second also wins while the run waits for another place', () => {
-    const { tables, apply, statesOf } = race();
+    const { stateStore, apply, statesOf } = race();
     apply(requeue('r'));
     assert.deepEqual(statesOf(), ['queued', 'assigned']);
     assert.deepEqual(apply(bySecond), OK);
-    assert.deepEqual([statesOf(), tables.queueLength], [['succeeded', 'succeeded'], 0]);
+    assert.deepEqual([statesOf(), stateStore.queueLength], [['succeeded', 'succeeded'], 0]);
   });
 });
 
@@ -99,18 +99,18 @@ describe('without success', () => {
     ['is cancelled by itself', cancel('s'), 'cancelled'],
   ] as const)
     test(`where the second ${what} the run goes on, and gets no other`, () => {
-      const { tables, apply, statesOf } = race();
+      const { stateStore, apply, statesOf } = race();
       assert.deepEqual(apply(step), OK);
       assert.deepEqual(statesOf(), ['assigned', ended]);
-      assert.equal(tables.run('r')?.rival?.ended, ended);
+      assert.equal(stateStore.run('r')?.rival?.ended, ended);
       const another = { ...enter, spec: rivalSpec('t') } as Command;
       assert.deepEqual([apply(another), apply(bySecond), apply(byFirst())], [STALE, STALE, OK]);
-      assert.equal(tables.run('r')?.rival?.ended, ended);
+      assert.equal(stateStore.run('r')?.rival?.ended, ended);
     });
 });
 
 test('nobody is raced unasked, twice, without a place, or by what has none', () => {
-  const { tables, apply } = race();
+  const { stateStore, apply } = race();
   assert.deepEqual(apply({ ...enter, spec: rivalSpec('t') } as Command), STALE);
   const of = (runId: string, id: string) => rivalSpec(id, { rivalOf: { runId, expectedMs: 1 } });
   apply({ type: 'run-create', spec: spec('unasked'), assignment: FIRST });
@@ -127,7 +127,7 @@ test('nobody is raced unasked, twice, without a place, or by what has none', () 
       STALE,
       runId,
     );
-  assert.equal([...tables.runs()].length, 5);
+  assert.equal([...stateStore.runs()].length, 5);
   const foreign = { ...finish('runs'), rival: 's' };
   assert.deepEqual(apply(foreign), STALE, "a run is not ended by another's second attempt");
   assert.deepEqual(apply({ ...finish('r'), rival: 'nobody' }), { ok: false, code: 'NOT_FOUND' });
@@ -135,16 +135,16 @@ test('nobody is raced unasked, twice, without a place, or by what has none', () 
 });
 
 test('a tenant pays for the ways of both, and has one run; a webhook is told of one', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const tenant = { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
   apply({ type: 'tenant-put', tenant });
   apply({ type: 'webhook-put', webhook: webhookOf('hook') });
   apply({ type: 'run-create', spec: spec('r', { race: true, tenant: 'acme' }), assignment: FIRST });
   apply({ type: 'run-create', spec: rivalSpec('s', { tenant: 'acme' }), assignment: SECOND });
   apply(bySecond);
-  const { runs, wayMs } = tables.tenants.account('acme') ?? {};
+  const { runs, wayMs } = stateStore.tenants.account('acme') ?? {};
   assert.deepEqual([runs, wayMs], [1, 4 * 69_000 + 2 * 9_000]);
-  const pending = tables.webhooks.all().flatMap((state) => state.pending.map(({ runId }) => runId));
+  const pending = stateStore.webhooks.all().flatMap((state) => state.pending.map(({ runId }) => runId));
   assert.deepEqual(pending, ['r']);
 });
 
@@ -158,24 +158,24 @@ test('whatever happens in whatever order, both are over once the run is, and an 
   ];
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...steps), { maxLength: 8 }), (chosen) => {
-      const { tables, apply } = race();
+      const { stateStore, apply } = race();
       let outcome: string | null = null;
       for (const command of chosen) {
         apply(command);
-        const [run, rival] = [tables.run('r'), tables.run('s')];
+        const [run, rival] = [stateStore.run('r'), stateStore.run('s')];
         assert.ok(run && rival);
         assert.ok(isTerminal(rival) || isPlaced(rival), 'a second attempt never waits');
         if (!isTerminal(run)) continue;
         assert.ok(isTerminal(rival));
-        assert.deepEqual([tables.activeRuns(), tables.placedCount], [[], 0]);
+        assert.deepEqual([stateStore.activeRuns(), stateStore.placedCount], [[], 0]);
         outcome ??= JSON.stringify(run);
         assert.equal(JSON.stringify(run), outcome, 'it ends once');
       }
-      const copy = new Tables();
+      const copy = new StateStore();
       const restoration = copy.restore();
-      for (const chunk of tables.snapshot()) restoration.take(chunk);
+      for (const chunk of stateStore.snapshot()) restoration.take(chunk);
       restoration.finish();
-      assert.equal(copy.fingerprint(), tables.fingerprint());
+      assert.equal(copy.fingerprint(), stateStore.fingerprint());
     }),
   );
 });

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { hashOf, packHashes } from '../../../node/state/hash-list.ts';
 import { decodeRows } from '../../../node/state/image.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import {
@@ -17,7 +17,7 @@ import {
   scheduleOf,
   webhookOf,
 } from '../../builders/nouns.ts';
-import { assignment, candidate, finish, LLC, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const [a, b, c] = [peerId('a'), peerId('b'), peerId('c')];
 const sha256 = 'c'.repeat(64);
@@ -68,12 +68,12 @@ const LEVEL_2: readonly Command[] = [
   { type: 'run-requeue', runId: 'r3', attempt: 1, reason: 'node lost', atMs: 3_000 },
 ];
 
-function describe(tables: Tables) {
-  const chunks = [...tables.snapshot()];
+function describe(stateStore: StateStore) {
+  const chunks = [...stateStore.snapshot()];
   return {
     rowTypes: new Set(chunks.flatMap(decodeRows).map(({ type }) => type)).size,
     snapshot: createHash('sha256').update(Buffer.concat(chunks)).digest('hex'),
-    fingerprint: tables.fingerprint(),
+    fingerprint: stateStore.fingerprint(),
   };
 }
 
@@ -109,16 +109,16 @@ const CASES = [
 
 for (const { name, commands, recorded } of CASES) {
   test(`the snapshot and fingerprint of ${name} match the recording`, () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     for (const command of commands) assert.ok(apply(command).ok, command.type);
-    assert.deepEqual(describe(tables), recorded);
+    assert.deepEqual(describe(stateStore), recorded);
 
-    const restoration = tables.restore();
-    for (const chunk of tables.snapshot()) restoration.take(chunk);
+    const restoration = stateStore.restore();
+    for (const chunk of stateStore.snapshot()) restoration.take(chunk);
     restoration.finish();
-    assert.equal(tables.fingerprint(), recorded.fingerprint);
+    assert.equal(stateStore.fingerprint(), recorded.fingerprint);
 
-    tables.reset();
-    assert.deepEqual(describe(tables), describe(new Tables()));
+    stateStore.reset();
+    assert.deepEqual(describe(stateStore), describe(new StateStore()));
   });
 }

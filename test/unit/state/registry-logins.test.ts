@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { tablesWithTask } from './fixtures.ts';
+import { stateWithTask } from './fixtures.ts';
 
 const KEY = { tenant: 'acme', registry: 'registry.example.org' };
 const sealedUnder = (digit: string) => [
@@ -10,7 +10,7 @@ const sealedUnder = (digit: string) => [
 ];
 
 test('credentials need their feature, tenant and key, are sealed again by revision, and end with their tenant', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const code = (command: Command): string => {
     const result = apply(command);
     return result.ok ? 'OK' : result.code;
@@ -31,7 +31,7 @@ test('credentials need their feature, tenant and key, are sealed again by revisi
   const seal = (revision: string) =>
     code({ type: 'registry-login-secrets', ...KEY, secrets: sealedUnder('b'), revision });
   assert.deepEqual([seal('old'), seal('new')], ['STALE', 'OK']);
-  assert.deepEqual(tables.registryLogins.get(KEY)?.secrets, sealedUnder('b'));
+  assert.deepEqual(stateStore.registryLogins.get(KEY)?.secrets, sealedUnder('b'));
   apply({ type: 'tenant-delete', name: 'acme' });
-  assert.deepEqual(tables.registryLogins.all(), []);
+  assert.deepEqual(stateStore.registryLogins.all(), []);
 });

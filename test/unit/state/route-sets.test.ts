@@ -1,25 +1,25 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { aRoute, aRouteSet } from '../../builders/routes.ts';
-import { TASK, tablesWithTask } from './fixtures.ts';
+import { stateWithTask, TASK } from './fixtures.ts';
 
 function setUp(level = 4) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   const put = (functionName: string, more: Partial<RouteSet> = {}) => {
     const routeSet = aRouteSet({ routes: [aRoute('GET /', { functionName })], ...more });
     const result = apply({ type: 'routes-put', routeSet });
     return result.ok ? 'OK' : result.code;
   };
-  return { tables, apply, put };
+  return { stateStore, apply, put };
 }
 
 test('a route set needs its feature, functions of its own tenant and a free host name', () => {
   assert.equal(setUp(3).put('sort'), 'STALE');
-  const { tables, apply, put } = setUp();
+  const { stateStore, apply, put } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'web', name: 'web', settings: { url: 'token' } } });
   assert.deepEqual(
     [
@@ -31,21 +31,21 @@ test('a route set needs its feature, functions of its own tenant and a free host
     ['NOT_FOUND', 'NOT_FOUND', 'EXISTS', 'OK'],
   );
   assert.deepEqual(
-    tables.routeSets.all().map(({ name }) => name),
+    stateStore.routeSets.all().map(({ name }) => name),
     ['sort'],
   );
 });
 
 test('route sets are replaced whole, survive a snapshot and end with their tenant', () => {
-  const { tables, apply, put } = setUp();
+  const { stateStore, apply, put } = setUp();
   apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
   apply({ type: 'task-create', task: { ...TASK, id: 'own', tenant: 'acme' } });
   put('sort', { stage: 'old' });
   put('sort@1', { cors: { allowOrigins: ['*'] } });
   put('sort', { tenant: 'acme' });
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
   assert.deepEqual(
     copy.routeSets.all().map(({ tenant, stage, cors }) => [tenant, stage, cors]),
@@ -57,5 +57,5 @@ test('route sets are replaced whole, survive a snapshot and end with their tenan
   apply({ type: 'task-delete', taskId: 'own' });
   apply({ type: 'tenant-delete', name: 'acme' });
   const remove = () => apply({ type: 'routes-delete', tenant: 'default', name: 'shop' }).ok;
-  assert.deepEqual([remove(), remove(), tables.routeSets.all()], [true, false, []]);
+  assert.deepEqual([remove(), remove(), stateStore.routeSets.all()], [true, false, []]);
 });

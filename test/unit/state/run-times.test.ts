@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { KEPT_SIZES, KEPT_TIMES } from '../../../node/state/run-times.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { evidenceOf } from '../../../predictor/evidence.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
-import { assignment, finish, LLC, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** Tables, and a function that lets a run of the task succeed. */
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   let count = 0;
   const run = (
     over: Partial<RunSpec> & { ways?: number; seconds?: number; result?: Partial<RunResult> } = {},
@@ -21,7 +21,7 @@ function setUp() {
     const ended = finish(id, 1, 1, { llc: LLC, executionTimeNs: Math.round(seconds * 1e9), ...result });
     apply({ ...ended, atMs: 10_000 + count, ...end });
   };
-  return { tables, apply, run, of: () => tables.runTimes(TASK.id) };
+  return { stateStore, apply, run, of: () => stateStore.runTimes(TASK.id) };
 }
 
 describe('run times', () => {
@@ -48,7 +48,7 @@ describe('run times', () => {
   });
 
   test('a run that succeeded leaves its time, with where it ran', () => {
-    const { run, of, tables } = setUp();
+    const { run, of, stateStore } = setUp();
     run({ result: { enforcement: 'enforced' } });
     const time = {
       seconds: 0.005,
@@ -65,7 +65,7 @@ describe('run times', () => {
       times: [time],
       change: null,
     });
-    assert.equal(tables.versions().observations, 1);
+    assert.equal(stateStore.versions().observations, 1);
   });
 
   test('the pages that the last run got are known beside, also after an image, and are no part of the tables', () => {
@@ -77,12 +77,12 @@ describe('run times', () => {
     counted.run(usage(710));
     counted.run({ result: { usage: null } });
     assert.equal(counted.of()[0]?.pages, 710);
-    const restored = new Tables();
+    const restored = new StateStore();
     const restoration = restored.restore();
-    for (const chunk of counted.tables.snapshot()) restoration.take(chunk);
+    for (const chunk of counted.stateStore.snapshot()) restoration.take(chunk);
     restoration.finish();
     assert.deepEqual(restored.runTimes(TASK.id), counted.of());
-    assert.equal(restored.fingerprint(), counted.tables.fingerprint());
+    assert.equal(restored.fingerprint(), counted.stateStore.fingerprint());
     for (let i = 0; i < 3; i += 1) uncounted.run();
     assert.deepEqual(
       uncounted.of().map((series) => 'pages' in series),
@@ -93,7 +93,7 @@ describe('run times', () => {
   });
 
   test('failed runs, benchmarks, measured and warm runs and those of older nodes leave none', () => {
-    const { run, of, tables } = setUp();
+    const { run, of, stateStore } = setUp();
     run({}, { state: 'failed' });
     run({}, { result: null });
     run({ purpose: 'benchmark' });
@@ -102,8 +102,8 @@ describe('run times', () => {
     run({ result: { warm: true } });
     run({ result: { usualWays: 0 } });
     run({ seconds: 0 });
-    assert.deepEqual([of(), tables.versions().observations], [[], 0]);
-    assert.equal(tables.versions().runs, 16);
+    assert.deepEqual([of(), stateStore.versions().observations], [[], 0]);
+    assert.equal(stateStore.versions().runs, 16);
   });
 
   test('a time counts for the ways that the run had with spare ones', () => {

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { keyOfDue } from '../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../builders/nouns.ts';
-import { spec, tablesWithTask } from './fixtures.ts';
+import { spec, stateWithTask } from './fixtures.ts';
 
 const SCHEDULE = scheduleOf('nightly', { createdAtMs: 100 });
 const { id } = SCHEDULE;
 
 function withSchedule() {
-  const { tables, apply } = tablesWithTask();
-  const before = tables.fingerprint();
+  const { stateStore, apply } = stateWithTask();
+  const before = stateStore.fingerprint();
   assert.deepEqual(apply({ type: 'schedule-put', schedule: SCHEDULE }), { ok: true });
   const run = (runId: string, dueAtMs: number, of = id) =>
     apply({
@@ -17,8 +17,8 @@ function withSchedule() {
       spec: spec(runId, { idempotencyKey: keyOfDue(of, dueAtMs) }),
       assignment: null,
     });
-  const state = () => tables.schedules.named('nightly', 'default');
-  return { tables, apply, run, state, before };
+  const state = () => stateStore.schedules.named('nightly', 'default');
+  return { stateStore, apply, run, state, before };
 }
 
 test('the run of a due time settles it in the same step; no time goes back', () => {
@@ -51,7 +51,7 @@ test('what passed while it was paused is settled; a second word of it changes no
 });
 
 test('one that was deleted and made again is another: runs of the old one say nothing of it', () => {
-  const { tables, apply, run, state } = withSchedule();
+  const { stateStore, apply, run, state } = withSchedule();
   const again = { ...SCHEDULE, id: 'another', createdAtMs: 200 };
   assert.deepEqual(apply({ type: 'schedule-put', schedule: again }), { ok: false, code: 'EXISTS' });
   assert.deepEqual(apply({ type: 'schedule-delete', id }), { ok: true });
@@ -59,22 +59,22 @@ test('one that was deleted and made again is another: runs of the old one say no
   assert.deepEqual(apply({ type: 'schedule-put', schedule: again }), { ok: true });
   assert.deepEqual(run('late', 300), { ok: true, runId: 'late' });
   assert.deepEqual([state()?.lastRun, state()?.settledAtMs], [null, 200]);
-  assert.equal(tables.schedules.all().length, 1);
+  assert.equal(stateStore.schedules.all().length, 1);
   run('own', 300, 'another');
   assert.equal(state()?.lastRun?.runId, 'own');
 });
 
 test('tables without schedules are those of a node that knows none', () => {
-  const { tables, apply, before } = withSchedule();
+  const { stateStore, apply, before } = withSchedule();
   // As the last version before schedules told it.
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');
-  assert.notEqual(tables.fingerprint(), before);
+  assert.notEqual(stateStore.fingerprint(), before);
   apply({ type: 'schedule-delete', id });
-  assert.deepEqual(tables.schedules.all(), []);
+  assert.deepEqual(stateStore.schedules.all(), []);
 });
 
 test('names are unique per tenant, but cluster-wide for entries from before tenantNames', () => {
-  const { apply, tables } = withSchedule();
+  const { apply, stateStore } = withSchedule();
   const red = { ...SCHEDULE, id: 'red', tenant: 'red' };
   const exists = { ok: false, code: 'EXISTS' };
   assert.deepEqual(apply({ type: 'schedule-put', schedule: red }), exists);
@@ -84,7 +84,7 @@ test('names are unique per tenant, but cluster-wide for entries from before tena
     exists,
   );
   assert.deepEqual(
-    ['default', 'red', 'blue'].map((tenant) => tables.schedules.named('nightly', tenant)?.schedule.id),
+    ['default', 'red', 'blue'].map((tenant) => stateStore.schedules.named('nightly', tenant)?.schedule.id),
     [id, 'red', undefined],
   );
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { assignment, EXPIRE, finish, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, EXPIRE, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const DAY_MS = 86_400_000;
 const put = (name: string): Command => ({
@@ -25,46 +25,46 @@ function ran(
 }
 
 test('what runs had is counted for their tenant and all that it is a part of, by the day on which they end', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   ran(apply, 'before', 'a', 0, 1000);
-  assert.equal(tables.tenants.account('a'), undefined, 'nothing is counted while there are no tenants');
+  assert.equal(stateStore.tenants.account('a'), undefined, 'nothing is counted while there are no tenants');
   for (const name of ['a', 'a.b']) apply(put(name));
   ran(apply, 'r1', 'a.b', 1000, 500);
   ran(apply, 'r2', 'a', DAY_MS - 100, 200);
   ran(apply, 'r3', 'a', DAY_MS, 300);
-  assert.deepEqual(tables.tenants.account('a'), {
+  assert.deepEqual(stateStore.tenants.account('a'), {
     name: 'a',
     runs: 3,
     wayMs: 4 * 1000,
     day: 1,
     wayMsOfDay: 4 * 500,
   });
-  assert.deepEqual([tables.tenants.wayMsOn('a', 1), tables.tenants.wayMsOn('a', 2)], [2000, 0]);
-  assert.equal(tables.tenants.account('a.b')?.wayMs, 2000);
+  assert.deepEqual([stateStore.tenants.wayMsOn('a', 1), stateStore.tenants.wayMsOn('a', 2)], [2000, 0]);
+  assert.equal(stateStore.tenants.account('a.b')?.wayMs, 2000);
 });
 
 test('tables without tenants are the same as those of versions that know none; an image has all of them', () => {
-  const [one, other] = [tablesWithTask(), tablesWithTask()];
-  const before = one.tables.fingerprint();
+  const [one, other] = [stateWithTask(), stateWithTask()];
+  const before = one.stateStore.fingerprint();
   one.apply(put('a'));
-  assert.notEqual(one.tables.fingerprint(), before);
+  assert.notEqual(one.stateStore.fingerprint(), before);
   one.apply({ type: 'tenant-delete', name: 'a' });
   for (let index = 0; index < 2; index += 1)
     other.apply({ type: 'member-drain', id: 'nobody', drained: true, atMs: 1 });
-  assert.deepEqual(one.tables.tenants.all(), []);
+  assert.deepEqual(one.stateStore.tenants.all(), []);
   ran(one.apply, 'r', 'a', 0, 10);
   one.apply(put('a'));
   ran(one.apply, 'r2', 'a', 0, 10);
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of one.tables.snapshot()) restoration.take(chunk);
+  for (const chunk of one.stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
-  assert.equal(copy.fingerprint(), one.tables.fingerprint());
-  assert.deepEqual(copy.tenants.account('a'), one.tables.tenants.account('a'));
+  assert.equal(copy.fingerprint(), one.stateStore.fingerprint());
+  assert.deepEqual(copy.tenants.account('a'), one.stateStore.tenants.account('a'));
 });
 
 test('a tenant stays while it has parts, tasks or runs', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const name of ['a', 'a.b', 'ab']) apply(put(name));
   const remove = (name: string) => apply({ type: 'tenant-delete', name });
   assert.deepEqual(remove('a'), { ok: false, code: 'IN_USE' });
@@ -79,26 +79,29 @@ test('a tenant stays while it has parts, tasks or runs', () => {
     [true, true, { ok: false, code: 'NOT_FOUND' }],
   );
   assert.deepEqual(
-    tables.tenants.all().map(({ name }) => name),
+    stateStore.tenants.all().map(({ name }) => name),
     ['ab'],
   );
 });
 
 test('functions of the same name are apart by tenant', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a' } });
-  assert.deepEqual([tables.taskNamed(TASK.name)?.id, tables.taskNamed(TASK.name, 'a')?.id], [TASK.id, 't']);
+  assert.deepEqual(
+    [stateStore.taskNamed(TASK.name)?.id, stateStore.taskNamed(TASK.name, 'a')?.id],
+    [TASK.id, 't'],
+  );
   apply({ type: 'task-delete', taskId: 't' });
-  assert.equal(tables.taskNamed(TASK.name, 'a'), undefined);
+  assert.equal(stateStore.taskNamed(TASK.name, 'a'), undefined);
 });
 
 test('a run that waits can run out of time; one that has its place, or is over, can not', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'run-create', spec: spec('waits'), assignment: null });
   apply({ type: 'run-create', spec: spec('placed'), assignment: assignment() });
   assert.equal(apply({ ...EXPIRE, runId: 'waits', atMs: 9 }).ok, true);
   assert.deepEqual(
-    [tables.run('waits')?.state, tables.run('waits')?.finishedAtMs, tables.queueLength],
+    [stateStore.run('waits')?.state, stateStore.run('waits')?.finishedAtMs, stateStore.queueLength],
     ['timed_out', 9, 0],
   );
   for (const runId of ['placed', 'waits'])
@@ -112,17 +115,17 @@ const CALLS: Command = {
 };
 
 function atLevel(level: number) {
-  const state = tablesWithTask();
+  const state = stateWithTask();
   assert.ok(state.apply({ type: 'feature-level', level, members: [] }).ok);
   return state;
 }
 
 test('from level 4, calls and runs are counted in a cluster without tenants', () => {
   const accounts = [3, 4].map((level) => {
-    const { tables, apply } = atLevel(level);
+    const { stateStore, apply } = atLevel(level);
     apply(CALLS);
     ran(apply, 'r', 'default', 0, 10);
-    return tables.tenants.account('default');
+    return stateStore.tenants.account('default');
   });
   assert.deepEqual(accounts, [
     undefined,
@@ -132,19 +135,19 @@ test('from level 4, calls and runs are counted in a cluster without tenants', ()
 
 test('from level 4, the usage of the default tenant survives the deletion of the last tenant', () => {
   const calls = [3, 4].map((level) => {
-    const { tables, apply } = atLevel(level);
+    const { stateStore, apply } = atLevel(level);
     for (const command of [put('a'), CALLS, { type: 'tenant-delete', name: 'a' } as const]) apply(command);
-    return tables.tenants.account('default')?.calls;
+    return stateStore.tenants.account('default')?.calls;
   });
   assert.deepEqual(calls, [undefined, 3]);
 });
 
 test('from level 4, late usage of a deleted tenant is charged only to its parent', () => {
   const calls = [3, 4].map((level) => {
-    const { tables, apply } = atLevel(level);
+    const { stateStore, apply } = atLevel(level);
     apply(put('a'));
     apply({ type: 'call-usage', usage: [{ tenant: 'a.gone', calls: 1, callMs: 1 }], atMs: 5 });
-    return ['a', 'a.gone'].map((name) => tables.tenants.account(name)?.calls);
+    return ['a', 'a.gone'].map((name) => stateStore.tenants.account(name)?.calls);
   });
   assert.deepEqual(calls, [
     [1, 1],
@@ -153,9 +156,9 @@ test('from level 4, late usage of a deleted tenant is charged only to its parent
 });
 
 test('reported way-time cannot grow an account beyond what a snapshot holds', () => {
-  const { tables, apply } = atLevel(4);
+  const { stateStore, apply } = atLevel(4);
   const usage = Array.from({ length: 100 }, () => ({ tenant: 'default', calls: 1, callMs: 1, wayMs: 1e14 }));
   apply({ type: 'call-usage', usage, atMs: 5 });
-  const { wayMs, wayMsOfDay } = tables.tenants.account('default') ?? assert.fail();
+  const { wayMs, wayMsOfDay } = stateStore.tenants.account('default') ?? assert.fail();
   assert.deepEqual([wayMs, wayMsOfDay], [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
 });

@@ -5,7 +5,7 @@ import { KEPT_AUDIT_ENTRIES } from '../../../node/state/audit-trail.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../builders/nouns.ts';
-import { tablesWithTask } from './fixtures.ts';
+import { stateWithTask } from './fixtures.ts';
 
 const [A, B] = [peerId('a'), peerId('b')];
 const SECRET = 'the secret of a cluster';
@@ -20,7 +20,7 @@ const put = (
 ) => ({ type: 'join-token-put', token: joinTokenOf(secret, changes), replaces }) as const;
 
 test('a join token lets in as many nodes as it says, until it ends', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   assert.deepEqual(apply(admit(A, 5)), { ok: false, code: 'UNKNOWN_TOKEN' });
   apply(put({ uses: 2, expiresAtMs: 100 }));
   assert.deepEqual(apply(admit(A, 100)), { ok: false, code: 'EXPIRED' });
@@ -28,14 +28,14 @@ test('a join token lets in as many nodes as it says, until it ends', () => {
   assert.deepEqual(apply(admit(B, 99)), { ok: true });
   assert.deepEqual(apply(admit(peerId('c'), 99)), { ok: false, code: 'USED_UP' });
   assert.deepEqual(
-    tables.members().map(({ id }) => id),
+    stateStore.members().map(({ id }) => id),
     [A, B],
   );
-  assert.equal(tables.tokens.join(ID)?.used, 2);
+  assert.equal(stateStore.tokens.join(ID)?.used, 2);
 });
 
 test('a removed member comes back neither by its token nor by one that was made before', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 9 }, 'another token of before'));
   apply(admit(A, 5));
@@ -46,58 +46,58 @@ test('a removed member comes back neither by its token nor by one that was made 
   assert.deepEqual(apply(admit(B, 11)), { ok: false, code: 'REVOKED' });
   apply(put({ createdAtMs: 12 }, 'a token made afterwards'));
   assert.deepEqual(apply(admit(A, 13, tokenId('a token made afterwards'))), { ok: true });
-  assert.equal(tables.tokens.removedAt(A), null);
+  assert.equal(stateStore.tokens.removedAt(A), null);
 });
 
 test('a rotation makes the new token and ends the old in one step', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 7 }, 'the next token of all', ID));
-  assert.equal(tables.tokens.join(ID)?.revokedAtMs, 7);
+  assert.equal(stateStore.tokens.join(ID)?.revokedAtMs, 7);
   assert.deepEqual(apply(admit(A, 8)), { ok: false, code: 'REVOKED' });
   assert.deepEqual(apply(admit(A, 8, tokenId('the next token of all'))), { ok: true });
 });
 
 test('a token can be made once, and revoked by its id whatever it is for', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const token = apiTokenOf('a token for the API');
   assert.deepEqual(apply({ type: 'api-token-put', token, replaces: null }), { ok: true });
   assert.deepEqual(apply({ type: 'api-token-put', token, replaces: null }), { ok: false, code: 'EXISTS' });
   assert.deepEqual(apply({ type: 'token-revoke', id: token.id, atMs: 4 }), { ok: true });
   apply({ type: 'token-revoke', id: token.id, atMs: 5 });
-  assert.equal(tables.tokens.api(token.id)?.revokedAtMs, 4);
+  assert.equal(stateStore.tokens.api(token.id)?.revokedAtMs, 4);
   assert.deepEqual(apply({ type: 'token-revoke', id: ID, atMs: 4 }), { ok: false, code: 'NOT_FOUND' });
 });
 
 test('of tokens that no longer hold the latest thousand are kept, and those that hold stay', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply(put());
   for (let at = 0; at < 1_100; at += 1)
     apply(put({ createdAtMs: at + 2, expiresAtMs: at + 2 }, `token ${at}`));
-  assert.ok(tables.tokens.joinTokens().length <= 1_001);
-  assert.ok(tables.tokens.join(ID));
-  assert.equal(tables.tokens.join(tokenId('token 0')), undefined);
-  assert.ok(tables.tokens.join(tokenId('token 1099')));
+  assert.ok(stateStore.tokens.joinTokens().length <= 1_001);
+  assert.ok(stateStore.tokens.join(ID));
+  assert.equal(stateStore.tokens.join(tokenId('token 0')), undefined);
+  assert.ok(stateStore.tokens.join(tokenId('token 1099')));
 });
 
 test('the audit trail keeps the latest entries', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const entry = { who: 'ops', tokenId: null, node: A, action: 'DELETE /cluster/workers/:id', subject: B };
   for (let atMs = 0; atMs < 2 * KEPT_AUDIT_ENTRIES + 5; atMs += 1)
     apply({ type: 'audit', entry: { ...entry, atMs } });
-  assert.equal(tables.audit().length, KEPT_AUDIT_ENTRIES);
-  assert.equal(tables.audit()[0]?.atMs, KEPT_AUDIT_ENTRIES + 5);
+  assert.equal(stateStore.audit().length, KEPT_AUDIT_ENTRIES);
+  assert.equal(stateStore.audit()[0]?.atMs, KEPT_AUDIT_ENTRIES + 5);
 });
 
 test('members of a log of format 1 may vote and came in by no token', () => {
-  const { tables } = tablesWithTask();
+  const { stateStore } = stateWithTask();
   const format1 = (command: unknown): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
   const member = { id: A, name: 'alpha', addresses: ['/ip4/10.0.0.1/tcp/8300'], joinedAtMs: 3 };
-  assert.deepEqual(tables.apply(format1({ type: 'member-put', member }), 2), { ok: true });
-  assert.deepEqual(tables.member(A), { ...member, apiToken: null, mayVote: true, joinedBy: null });
-  assert.deepEqual(tables.apply(format1({ type: 'member-remove', id: A }), 3), { ok: true });
-  assert.deepEqual(tables.members(), []);
+  assert.deepEqual(stateStore.apply(format1({ type: 'member-put', member }), 2), { ok: true });
+  assert.deepEqual(stateStore.member(A), { ...member, apiToken: null, mayVote: true, joinedBy: null });
+  assert.deepEqual(stateStore.apply(format1({ type: 'member-remove', id: A }), 3), { ok: true });
+  assert.deepEqual(stateStore.members(), []);
   // What is the same in both is read as it was.
   const same = encodeCommand({ type: 'model-select', version: 0 });
-  assert.deepEqual(tables.apply(Uint8Array.from([1, ...same.subarray(1)]), 4), { ok: true });
+  assert.deepEqual(stateStore.apply(Uint8Array.from([1, ...same.subarray(1)]), 4), { ok: true });
 });

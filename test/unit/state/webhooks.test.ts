@@ -2,22 +2,22 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { keyIdOf } from '../../../node/secrets/sealing.ts';
 import { webhookOf } from '../../builders/nouns.ts';
-import { assignment, finish, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
-  const before = tables.fingerprint();
+  const { stateStore, apply } = stateWithTask();
+  const before = stateStore.fingerprint();
   const put = (name: string, functionName: string | null = null) =>
     apply({ type: 'webhook-put', webhook: webhookOf(name, { functionName }) });
   const start = (id: string, purpose: 'run' | 'benchmark' = 'run') =>
     apply({ type: 'run-create', spec: spec(id, { purpose }), assignment: assignment() });
   const pending = () =>
     Object.fromEntries(
-      tables.webhooks
+      stateStore.webhooks
         .all()
         .map((state) => [state.webhook.name, state.pending.map(({ runId }) => runId).join('')]),
     );
-  return { tables, apply, before, put, start, pending };
+  return { stateStore, apply, before, put, start, pending };
 }
 
 test('whoever wants to know of a function is due each of its runs, however they end', () => {
@@ -36,7 +36,7 @@ test('whoever wants to know of a function is due each of its runs, however they 
 });
 
 test('what is settled is so once, and the last word is kept', () => {
-  const { apply, put, start, pending, tables } = setUp();
+  const { apply, put, start, pending, stateStore } = setUp();
   put('all');
   for (const id of 'ab') {
     start(id);
@@ -48,7 +48,7 @@ test('what is settled is so once, and the last word is kept', () => {
   assert.deepEqual(settle('a', null), { ok: false, code: 'STALE' });
   assert.deepEqual(settle('b', 'it answered 500'), { ok: true });
   assert.deepEqual(pending(), { all: '' });
-  const [state] = tables.webhooks.all();
+  const [state] = stateStore.webhooks.all();
   assert.deepEqual(
     [state?.lastSentAtMs, state?.lastGivenUp],
     [9, { runId: 'b', atMs: 9, reason: 'it answered 500' }],
@@ -56,10 +56,10 @@ test('what is settled is so once, and the last word is kept', () => {
 });
 
 test('a name is taken once; without webhooks the tables are those of a node that knows none', () => {
-  const { apply, put, before, tables } = setUp();
+  const { apply, put, before, stateStore } = setUp();
   assert.deepEqual(put('all'), { ok: true });
   assert.deepEqual(put('all'), { ok: false, code: 'EXISTS' });
-  assert.notEqual(tables.fingerprint(), before);
+  assert.notEqual(stateStore.fingerprint(), before);
   assert.deepEqual(apply({ type: 'webhook-delete', id: 'id-of-all' }), { ok: true });
   assert.deepEqual(apply({ type: 'webhook-delete', id: 'id-of-all' }), { ok: false, code: 'NOT_FOUND' });
   // As the last version before schedules and webhooks told it.

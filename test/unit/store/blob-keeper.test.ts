@@ -4,12 +4,12 @@ import { BlobKeeper } from '../../../node/store/blob-keeper.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, finish, spec, TASK, tablesWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 const OUTPUT_SHA = 'b'.repeat(64);
 
 function setUp(options: { readonly voters?: readonly string[]; readonly holders?: readonly string[] } = {}) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const stored = new Map<string, number>();
   /** Stored blobs whose content is corrupt. */
@@ -21,7 +21,7 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
     { maxBytes: 1000 },
     {
       self: 'self',
-      tables,
+      stateStore,
       shelf: {
         open: async () => null,
         has: async (sha256) => {

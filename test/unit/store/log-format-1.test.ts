@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { Level } from 'level';
 import { loadIdentity } from '../../../node/membership/cluster-identity.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { type Database, entryKey, LOG_END, LOG_PREFIX } from '../../../node/store/log-keys.ts';
 import { unpack } from '../../compat/fixture.ts';
@@ -80,10 +80,10 @@ test('a member that rejoined stays a member, and an obsolete model is retired', 
     { type: 'model-put', model },
     { type: 'model-select', version: 1 },
   ]);
-  const tables = new Tables();
+  const stateStore = new StateStore();
   for (const entry of (await migrate(log)).entries)
-    if (entry.kind === 'command') tables.apply(entry.data, entry.index);
-  assert.equal(tables.member(id)?.name, 'back');
-  assert.equal(tables.models.current, 0);
-  assert.equal(tables.audit().at(-1)?.action, 'retire');
+    if (entry.kind === 'command') stateStore.apply(entry.data, entry.index);
+  assert.equal(stateStore.member(id)?.name, 'back');
+  assert.equal(stateStore.models.current, 0);
+  assert.equal(stateStore.audit().at(-1)?.action, 'retire');
 });

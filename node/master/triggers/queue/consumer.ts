@@ -20,7 +20,7 @@ import {
   type Delivery,
   reasonOf,
 } from '../../../net/broker.ts';
-import type { Tables } from '../../../state/tables.ts';
+import type { StateStore } from '../../../state/state-store.ts';
 import type { SecretService } from '../../access/secret-service.ts';
 import { resolveFunction } from '../../names.ts';
 import { Job, type JobDependencies, RETRY } from './job.ts';
@@ -30,7 +30,7 @@ const AT_RISK =
   "a message was interrupted twice, and its queue limits deliveries; consuming resumes when it has finished. If its run is that long, raise the broker's consumer_timeout";
 
 export interface ConsumerDependencies extends JobDependencies {
-  readonly tables: Tables;
+  readonly stateStore: StateStore;
   readonly vault: Pick<SecretService, 'open'>;
   readonly connectBroker: ConnectBroker;
   readonly logger: Logger;
@@ -91,7 +91,7 @@ export class QueueConsumer {
   /** Why no session may start, as an error or as text. Null if one may. */
   #stall(): unknown {
     const { tenant, functionName: name } = this.#trigger.settings;
-    const target = resolveFunction(this.#deps.tables, { tenant, name });
+    const target = resolveFunction(this.#deps.stateStore, { tenant, name });
     if (!target.ok) return target.error.message;
     const jobs = [...this.#unfinished];
     const isAtRisk = !this.#isConnected && jobs.some(({ delivery }) => delivery.nearsDeliveryLimit);
@@ -138,7 +138,7 @@ export class QueueConsumer {
 
   /** Read for each connection, because they may have been replaced or sealed under a new key. */
   #credentials(): Credentials {
-    const { id, secrets } = this.#deps.tables.triggers.get(this.#trigger.id) ?? this.#trigger;
+    const { id, secrets } = this.#deps.stateStore.triggers.get(this.#trigger.id) ?? this.#trigger;
     const opened = this.#deps.vault.open(`trigger ${id}`, secrets);
     if (!opened.ok)
       throw new Error(

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../lib/ports.ts';
-import type { CapacityBoard } from '../../../membership/capacity-board.ts';
+import type { NodeStatusCache } from '../../../membership/node-status-cache.ts';
 import { type Credentials, reasonOf } from '../../../net/broker.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
@@ -28,7 +28,7 @@ export interface TriggerView {
 }
 
 export interface TriggerDependencies extends ConsumerDependencies {
-  readonly board: Pick<CapacityBoard, 'get'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly vault: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
 }
@@ -44,7 +44,7 @@ export class TriggerService {
   }
 
   start(): void {
-    this.#unsubscribe = this.#deps.tables.onApplied(({ type }) => {
+    this.#unsubscribe = this.#deps.stateStore.onApplied(({ type }) => {
       if (type === 'trigger-put' || type === 'trigger-delete' || type === 'tenant-delete') this.#reconcile();
     });
     this.#reconcile();
@@ -70,10 +70,10 @@ export class TriggerService {
 
   /** Repeating a request replaces the credentials of its trigger. */
   async create({ settings, credentials, createdBy }: TriggerRequest): Promise<Answer<TriggerView>> {
-    const { tables, vault, propose, random, clock } = this.#deps;
+    const { stateStore, vault, propose, random, clock } = this.#deps;
     const valid = this.#validate(settings);
     if (!valid.ok) return valid;
-    const existing = tables.triggers.named(settings);
+    const existing = stateStore.triggers.named(settings);
     const reachable = await this.#probe(settings, credentials);
     if (!reachable.ok) return reachable;
     const id = existing?.id ?? random.id();
@@ -97,7 +97,7 @@ export class TriggerService {
   }
 
   async remove(name: QualifiedName): Promise<Answer<TriggerView>> {
-    const trigger = this.#deps.tables.triggers.named(name);
+    const trigger = this.#deps.stateStore.triggers.named(name);
     if (trigger === undefined) return unknownName('trigger', name);
     const view = this.view(trigger);
     const outcome = await this.#deps.propose({ type: 'trigger-delete', id: trigger.id });
@@ -105,24 +105,24 @@ export class TriggerService {
   }
 
   #validate(settings: TriggerSettings): Answer<unknown> {
-    const { tables } = this.#deps;
+    const { stateStore } = this.#deps;
     for (const gate of [
       requireFeature('triggers', this.#deps),
       requireOptions(settings.options ?? {}, this.#deps),
     ])
       if (!gate.ok) return gate;
-    const existing = tables.triggers.named(settings);
+    const existing = stateStore.triggers.named(settings);
     if (existing && !isDeepStrictEqual(existing.settings, settings))
       return fail({
         code: 'CONFLICT',
         message: `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,
       });
-    if (!existing && tables.triggers.all().length >= MAX_TRIGGERS)
+    if (!existing && stateStore.triggers.all().length >= MAX_TRIGGERS)
       return fail({
         code: 'CONFLICT',
         message: `the cluster has reached the limit of ${MAX_TRIGGERS} triggers; remove one first`,
       });
-    return resolveFunction(tables, { tenant: settings.tenant, name: settings.functionName });
+    return resolveFunction(stateStore, { tenant: settings.tenant, name: settings.functionName });
   }
 
   async #probe(settings: TriggerSettings, credentials: Credentials): Promise<Answer<void>> {
@@ -140,7 +140,7 @@ export class TriggerService {
   }
 
   #reconcile(): void {
-    const { triggers } = this.#deps.tables;
+    const { triggers } = this.#deps.stateStore;
     for (const [id, consumer] of this.#consumers) {
       if (triggers.get(id)) continue;
       consumer.stop();

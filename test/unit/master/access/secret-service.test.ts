@@ -16,7 +16,7 @@ import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../builders/noun
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'w'] as const;
 type Name = (typeof NAMES)[number];
@@ -26,7 +26,7 @@ const OWNER = 'task t2';
 /** `a` is master, `b` and `c` vote with it, `d` may vote, and `w` only carries out runs. */
 async function setUp() {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-vault-'));
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const down = new Set<string>();
   const rings = new Map<string, KeyRing>();
@@ -59,7 +59,14 @@ async function setUp() {
     const mesh = { id, call: callFrom(id) };
     keepers.set(
       id,
-      new KeySync({ keys, tables, consensus: { status: () => status }, mesh, clock, logger: silentLogger }),
+      new KeySync({
+        keys,
+        stateStore,
+        consensus: { status: () => status },
+        mesh,
+        clock,
+        logger: silentLogger,
+      }),
     );
   }
   const ring = (name: Name): KeyRing => rings.get(ids[name]) ?? assert.fail(name);
@@ -68,7 +75,7 @@ async function setUp() {
     new SecretService({
       self: ids[name],
       keys: ring(name),
-      tables,
+      stateStore,
       configuration: () => ({ voters: [ids.a, ids.b, ids.c], learners: [ids.d, ids.w] }),
       term: () => 1,
       call: callFrom(ids[name]),
@@ -83,7 +90,7 @@ async function setUp() {
       clock.advance(1_000);
       return condition();
     });
-  const current = (): string => tables.clusterKey.current ?? assert.fail('there is no key');
+  const current = (): string => stateStore.clusterKey.current ?? assert.fail('there is no key');
   const holders = (id = current()): string => NAMES.filter((name) => ring(name).key(id)).join('');
   /** As an upload does it. */
   const upload = async () => {
@@ -91,9 +98,9 @@ async function setUp() {
     assert.ok(sealed.ok, JSON.stringify(sealed));
     return apply({ type: 'task-create', task: { ...TASK, id: 't2', secrets: sealed.value } });
   };
-  const opened = (master = vault) => master.open(OWNER, tables.task('t2')?.secrets ?? []);
+  const opened = (master = vault) => master.open(OWNER, stateStore.task('t2')?.secrets ?? []);
   return {
-    ...{ tables, apply, clock, down, ids, asked, ring, keeper, masterOf, vault },
+    ...{ stateStore, apply, clock, down, ids, asked, ring, keeper, masterOf, vault },
     ...{ until, current, holders, upload, opened },
     [Symbol.asyncDispose]: async () => {
       await Promise.all(underWay);
@@ -105,9 +112,9 @@ async function setUp() {
 describe('the first secret', () => {
   test('makes a key that a majority has on disk before it is used; who may not lead gets none', async () => {
     await using cluster = await setUp();
-    const { vault, upload, holders, tables, opened, until, keeper } = cluster;
+    const { vault, upload, holders, stateStore, opened, until, keeper } = cluster;
     assert.deepEqual(await vault.seal(OWNER, []), succeed([]));
-    assert.equal(tables.clusterKey.current, null);
+    assert.equal(stateStore.clusterKey.current, null);
     assert.deepEqual(await upload(), { ok: true });
     assert.ok(holders().length >= 2, holders());
     assert.deepEqual(opened(), succeed([SECRET]));
@@ -122,12 +129,12 @@ describe('the first secret', () => {
 
   test('is refused without a majority, and the same key is tried again', async () => {
     await using cluster = await setUp();
-    const { vault, down, ids, tables, ring } = cluster;
+    const { vault, down, ids, stateStore, ring } = cluster;
     down.add(ids.b).add(ids.c);
     const refused = await vault.seal(OWNER, [SECRET]);
     assert.ok(!refused.ok && refused.error.code === 'UNAVAILABLE');
     assert.match(refused.error.message, /^the key for secrets could not be stored on 2 of the 3 voters/);
-    assert.equal(tables.clusterKey.current, null);
+    assert.equal(stateStore.clusterKey.current, null);
     down.delete(ids.b);
     const [one, two] = await Promise.all([vault.seal(OWNER, [SECRET]), vault.seal(OWNER, [SECRET])]);
     assert.ok(one.ok && two.ok);
@@ -160,7 +167,7 @@ describe('a member without the key', () => {
 
   test('that leads seals under a new one, and the old secrets when it has the old one', async () => {
     await using cluster = await setUp();
-    const { upload, ids, down, ring, keeper, masterOf, until, current, opened, apply, tables } = cluster;
+    const { upload, ids, down, ring, keeper, masterOf, until, current, opened, apply, stateStore } = cluster;
     down.add(ids.c);
     await upload();
     const [before, late] = [current(), masterOf('c')];
@@ -169,7 +176,7 @@ describe('a member without the key', () => {
     apply({ type: 'run-create', spec: spec('r', { secrets: sealed.value }), assignment: null });
     late.start();
     keeper('c').start();
-    await until('it is sealed anew', () => tables.task('t2')?.secrets[0]?.sealed?.keyId === current());
+    await until('it is sealed anew', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
     assert.deepEqual(opened(late), succeed([SECRET]));
     await until('the old key is forgotten', () => ring('c').ids().length === 1);
     late.stop();
@@ -179,7 +186,7 @@ describe('a member without the key', () => {
 describe('when a member is removed', () => {
   test('a new key is made that it has not, tasks are sealed anew, and the old key is forgotten', async () => {
     await using cluster = await setUp();
-    const { upload, apply, vault, ids, tables, ring, keeper, until, current, opened, holders } = cluster;
+    const { upload, apply, vault, ids, stateStore, ring, keeper, until, current, opened, holders } = cluster;
     await upload();
     const before = current();
     for (const name of NAMES) keeper(name).start();
@@ -189,14 +196,14 @@ describe('when a member is removed', () => {
     apply({ type: 'run-create', spec: spec('r', { secrets: own.value }), assignment: null });
     vault.start();
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
-    await until('a new key', () => current() !== before && tables.clusterKey.isFresh);
-    await until('sealed anew', () => tables.task('t2')?.secrets[0]?.sealed?.keyId === current());
+    await until('a new key', () => current() !== before && stateStore.clusterKey.isFresh);
+    await until('sealed anew', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
     await until('all others have it', () => holders() === 'abc');
     assert.deepEqual(opened(), succeed([SECRET]));
     assert.equal(ring('d').key(current()), null);
     assert.equal(keeper('a').give(ids.d, current()).type, 'refused');
     assert.notEqual(ring('b').key(before), null, 'a run that goes on is sealed under it');
-    assert.deepEqual(vault.open('run r', tables.run('r')?.spec.secrets ?? []), succeed([SECRET]));
+    assert.deepEqual(vault.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });
     await until('all have forgotten the old key', () => holders(before) === 'd');
     keeper('d').forget();
@@ -210,7 +217,7 @@ describe('when a member is removed', () => {
 
   test('webhooks are sealed anew, too, and until then keep their old key', async () => {
     await using cluster = await setUp();
-    const { apply, vault, ids, tables, keeper, until, current, holders } = cluster;
+    const { apply, vault, ids, stateStore, keeper, until, current, holders } = cluster;
     const owner = `webhook ${webhookOf('ci').id}` as const;
     const sealed = await vault.seal(owner, [SECRET]);
     assert.ok(sealed.ok);
@@ -224,7 +231,7 @@ describe('when a member is removed', () => {
     assert.equal(holders(before), 'abcd');
     vault.start();
     await until('all have forgotten the old key', () => holders(before) === 'd');
-    assert.deepEqual(vault.open(owner, tables.webhooks.secrets()), succeed([SECRET]));
+    assert.deepEqual(vault.open(owner, stateStore.webhooks.secrets()), succeed([SECRET]));
     vault.stop();
   });
 
@@ -241,7 +248,7 @@ describe('when a member is removed', () => {
 
   test('while a new key is made, another one is: the first was pushed to who was removed', async () => {
     await using cluster = await setUp();
-    const { vault, down, ids, apply, ring, tables, current } = cluster;
+    const { vault, down, ids, apply, ring, stateStore, current } = cluster;
     down.add(ids.b).add(ids.c);
     assert.equal((await vault.seal(OWNER, [SECRET])).ok, false);
     const [pushed] = ring('a').ids();
@@ -249,15 +256,15 @@ describe('when a member is removed', () => {
     down.clear();
     assert.ok((await vault.seal(OWNER, [SECRET])).ok);
     assert.notEqual(current(), pushed);
-    assert.ok(tables.clusterKey.isFresh);
+    assert.ok(stateStore.clusterKey.isFresh);
   });
 });
 
 test('a secret that was moved to another task is told by its name, and not opened', async () => {
   await using cluster = await setUp();
-  const { upload, vault, tables } = cluster;
+  const { upload, vault, stateStore } = cluster;
   await upload();
-  const moved = vault.open('task t3', tables.task('t2')?.secrets ?? []);
+  const moved = vault.open('task t3', stateStore.task('t2')?.secrets ?? []);
   assert.deepEqual(
     moved,
     fail({ code: 'DAMAGED', message: 'the secret PASSWORD is damaged: submit it again' }),

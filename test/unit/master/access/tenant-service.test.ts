@@ -5,21 +5,21 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { memberOf, peerId } from '../../../builders/nouns.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const NODE = peerId('n');
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(NODE) });
   const service = new TenantService({
-    board: { get: () => undefined },
-    tables,
+    statusCache: { get: () => undefined },
+    stateStore,
     scheduler: { has: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
     propose: async (command) => succeed(apply(command)),
     clock: new FakeClock(),
   });
-  return { tables, apply, service };
+  return { stateStore, apply, service };
 }
 const LIKE = { weight: 2, limits: NO_LIMITS };
 
@@ -44,11 +44,14 @@ test('a part needs its whole', async () => {
 });
 
 test('a change keeps when it was made; one that is in use is not deleted', async () => {
-  const { service, tables, apply } = setUp();
+  const { service, stateStore, apply } = setUp();
   await service.put('acme', LIKE);
-  const made = tables.tenants.get('acme')?.createdAtMs;
+  const made = stateStore.tenants.get('acme')?.createdAtMs;
   await service.put('acme', { ...LIKE, weight: 9 });
-  assert.deepEqual([tables.tenants.get('acme')?.createdAtMs, tables.tenants.get('acme')?.weight], [made, 9]);
+  assert.deepEqual(
+    [stateStore.tenants.get('acme')?.createdAtMs, stateStore.tenants.get('acme')?.weight],
+    [made, 9],
+  );
   apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme' } });
   const refused = await service.delete('acme');
   assert.ok(!refused.ok && refused.error.code === 'CONFLICT');

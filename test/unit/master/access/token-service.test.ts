@@ -3,27 +3,27 @@ import { test } from 'node:test';
 import { TokenService } from '../../../../node/master/access/token-service.ts';
 import { systemRandom } from '../../../../node/os/adapters.ts';
 import { encodeCommand } from '../../../../node/state/commands.ts';
-import { Tables } from '../../../../node/state/tables.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../../protocols/proof/token-keys.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 function setUp() {
-  const tables = new Tables();
+  const stateStore = new StateStore();
   const clock = new FakeClock();
   let commits = true;
   const service = new TokenService({
-    tables,
-    board: new Map(),
+    stateStore,
+    statusCache: new Map(),
     clock,
     random: systemRandom,
     propose: async (command) =>
-      commits ? succeed(tables.apply(encodeCommand(command), 0)) : fail({ code: 'BUSY' } as const),
+      commits ? succeed(stateStore.apply(encodeCommand(command), 0)) : fail({ code: 'BUSY' } as const),
   });
   const stop = () => {
     commits = false;
   };
-  return { tables, clock, service, stop };
+  return { stateStore, clock, service, stop };
 }
 function granted<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
@@ -33,19 +33,19 @@ const API = { kind: 'api', name: 'ci', scope: 'operate', ttlMs: 1000 } as const;
 const JOIN = { kind: 'join', name: 'rack', role: 'worker', uses: 3, ttlMs: null } as const;
 
 test('the cluster keeps what its bearer is known by, and not the token', async () => {
-  const { service, tables } = setUp();
+  const { service, stateStore } = setUp();
   const api = granted(await service.create(API, 'root'));
   const join = granted(await service.create(JOIN, 'root'));
   assert.match(api.text, /^fsa_[0-9a-f]{64}$/);
   assert.match(join.text, /^fsj_[0-9a-f]{64}$/);
-  assert.equal(tables.tokens.api(tokenId(api.text))?.sha256, apiTokenHash(api.text));
-  assert.deepEqual(tables.tokens.join(tokenId(join.text))?.key, joinKey(join.text));
-  const kept = JSON.stringify([tables.tokens.apiTokens(), tables.tokens.joinTokens()]);
+  assert.equal(stateStore.tokens.api(tokenId(api.text))?.sha256, apiTokenHash(api.text));
+  assert.deepEqual(stateStore.tokens.join(tokenId(join.text))?.key, joinKey(join.text));
+  const kept = JSON.stringify([stateStore.tokens.apiTokens(), stateStore.tokens.joinTokens()]);
   for (const { text } of [api, join]) assert.ok(!kept.includes(text.slice(4)));
 });
 
 test('a rotated token has the properties of the old one and a whole life before it; the old one is over', async () => {
-  const { service, tables, clock } = setUp();
+  const { service, stateStore, clock } = setUp();
   for (const request of [API, JOIN]) {
     const old = granted(await service.create(request, 'root'));
     clock.advance(600);
@@ -55,7 +55,8 @@ test('a rotated token has the properties of the old one and a whole life before 
     assert.deepEqual([id, createdBy], [tokenId(next.text), 'somebody']);
     assert.equal(expiresAtMs, request.ttlMs === null ? null : clock.nowMs() + request.ttlMs);
     assert.deepEqual({ ...old.token, ...rest }, { ...old.token, ...rest, name: request.name });
-    const table = request.kind === 'api' ? tables.tokens.api(old.token.id) : tables.tokens.join(old.token.id);
+    const table =
+      request.kind === 'api' ? stateStore.tokens.api(old.token.id) : stateStore.tokens.join(old.token.id);
     assert.equal(table?.revokedAtMs, createdAtMs);
     assert.equal((await service.rotate(old.token.id, 'root')).ok, false, 'what was revoked has no successor');
   }
@@ -100,22 +101,22 @@ test('tokens that hold are bounded; those that are over make room', async () => 
 });
 
 test('an access key is refused below its feature level', async () => {
-  const { service, tables } = setUp();
+  const { service, stateStore } = setUp();
   const made = await service.create(
     { kind: 'api', name: 'ci', scope: 'submit', ttlMs: null, aws: true },
     'root',
   );
   assert.equal(!made.ok && made.error.code, 'CONFLICT');
-  assert.deepEqual(tables.tokens.apiTokens(), []);
+  assert.deepEqual(stateStore.tokens.apiTokens(), []);
 });
 
 test('only a new key with the operate scope manages functions, and rotation does not promote an old one', async () => {
-  const { service, tables } = setUp();
-  const raise = (level: number) => tables.carryOut({ type: 'feature-level', level, members: [] }, 0);
+  const { service, stateStore } = setUp();
+  const raise = (level: number) => stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>
     granted(await service.create({ ...API, scope, aws: true }, 'root')).token.id;
   const rotate = async (id: string) => granted(await service.rotate(id, 'root')).token.id;
-  const manages = (id: string) => tables.tokens.api(id)?.accessKey?.manages ?? false;
+  const manages = (id: string) => stateStore.tokens.api(id)?.accessKey?.manages ?? false;
   raise(3);
   const old = await issue('admin');
   raise(4);

@@ -2,55 +2,55 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { LevelRaiser, requireFeature } from '../../../../node/master/cluster/feature-level.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
 import { LevelGuard } from '../../../../node/membership/level-guard.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { decodeRows } from '../../../../node/state/image.ts';
-import { Tables } from '../../../../node/state/tables.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../state/fixtures.ts';
 
 function setUp(...names: string[]) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const board = new CapacityBoard({ clock, logger });
+  const statusCache = new NodeStatusCache({ clock, logger });
   for (const name of names) apply({ type: 'member-put', member: memberOf(peerId(name), { name }) });
   const proposed: Command[] = [];
   const propose = async (command: Command) => {
     proposed.push(command);
     return succeed(apply(command));
   };
-  const raiser = new LevelRaiser({ self: peerId('a'), tables, board, propose, clock, logger });
+  const raiser = new LevelRaiser({ self: peerId('a'), stateStore, statusCache, propose, clock, logger });
   let sequence = 0;
   const hear = (name: string, featureLevel?: number) =>
-    board.hear(noticeOf(peerId(name), { sequence: ++sequence, ...(featureLevel && { featureLevel }) }));
+    statusCache.hear(noticeOf(peerId(name), { sequence: ++sequence, ...(featureLevel && { featureLevel }) }));
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms);
     await setImmediate();
   };
   const raise = (level: number, checked = names) =>
     apply({ type: 'feature-level', level, members: checked.map(peerId) });
-  return { tables, board, raiser, proposed, hear, pass, raise };
+  return { stateStore, statusCache, raiser, proposed, hear, pass, raise };
 }
 
-function copy(from: Tables, to: Tables): void {
+function copy(from: StateStore, to: StateStore): void {
   const restoration = to.restore();
   for (const chunk of from.snapshot()) restoration.take(chunk);
   restoration.finish();
 }
 
 test('a founder proposes its own level without waiting for gossip', () => {
-  const { raiser, tables } = setUp();
+  const { raiser, stateStore } = setUp();
   raiser.start();
-  assert.equal(tables.featureLevel, SUPPORTED_LEVEL);
+  assert.equal(stateStore.featureLevel, SUPPORTED_LEVEL);
 });
 
 test('the level rises only when every member has recently advertised it', async () => {
-  const { raiser, tables, proposed, hear, pass } = setUp('a', 'b', 'c');
+  const { raiser, stateStore, proposed, hear, pass } = setUp('a', 'b', 'c');
   raiser.start();
   hear('b', 2);
   await pass(1_000);
@@ -64,26 +64,26 @@ test('the level rises only when every member has recently advertised it', async 
   hear('b', 2);
   await pass(1_000);
   await pass(1_000);
-  assert.deepEqual([tables.featureLevel, proposed.length], [2, 1]);
+  assert.deepEqual([stateStore.featureLevel, proposed.length], [2, 1]);
 });
 
 test('a raise is stale if it overlooks a member or would lower the level', () => {
-  const { tables, raise } = setUp('a', 'b');
-  const before = tables.fingerprint();
+  const { stateStore, raise } = setUp('a', 'b');
+  const before = stateStore.fingerprint();
   assert.deepEqual(raise(2, ['a']), { ok: false, code: 'STALE' });
-  assert.equal(tables.fingerprint(), before);
+  assert.equal(stateStore.fingerprint(), before);
   assert.ok(raise(2).ok);
-  assert.notEqual(tables.fingerprint(), before);
-  assert.deepEqual([raise(1).ok, tables.featureLevel], [false, 2]);
+  assert.notEqual(stateStore.fingerprint(), before);
+  assert.deepEqual([raise(1).ok, stateStore.featureLevel], [false, 2]);
 });
 
 test('a snapshot holds the level only above level 1', () => {
-  const { tables, raise } = setUp('a');
-  assert.ok([...tables.snapshot()].flatMap(decodeRows).every(({ type }) => type !== 'feature-level'));
+  const { stateStore, raise } = setUp('a');
+  assert.ok([...stateStore.snapshot()].flatMap(decodeRows).every(({ type }) => type !== 'feature-level'));
   raise(2);
-  const restored = new Tables();
-  copy(tables, restored);
-  assert.deepEqual([restored.featureLevel, restored.fingerprint()], [2, tables.fingerprint()]);
+  const restored = new StateStore();
+  copy(stateStore, restored);
+  assert.deepEqual([restored.featureLevel, restored.fingerprint()], [2, stateStore.fingerprint()]);
   restored.reset();
   assert.equal(restored.featureLevel, 1);
 });
@@ -100,11 +100,11 @@ test('a rejection names the members to upgrade, and a committed level needs no g
 });
 
 test('the guard records the level, isolates outdated peers and stops an outdated node', () => {
-  const { tables, board, hear, raise } = setUp('a', 'b');
+  const { stateStore, statusCache, hear, raise } = setUp('a', 'b');
   const recorded: number[] = [];
   const errors: Error[] = [];
   const store = { requireFeatureLevel: async (level: number) => void recorded.push(level) };
-  const guard = new LevelGuard({ tables, board, store, onFatal: (error) => errors.push(error) });
+  const guard = new LevelGuard({ stateStore, statusCache, store, onFatal: (error) => errors.push(error) });
   const treatment = () => [guard.isOutdated(peerId('b')), guard.screen(noticeOf(peerId('b'))).takesRuns];
   hear('b');
   assert.deepEqual(treatment(), [false, true]);
@@ -114,20 +114,20 @@ test('the guard records the level, isolates outdated peers and stops an outdated
   assert.deepEqual([guard.isOutdated(peerId('b')), recorded, errors.length], [false, [2], 0]);
   const newer = setUp();
   newer.raise(SUPPORTED_LEVEL + 1);
-  copy(newer.tables, tables);
+  copy(newer.stateStore, stateStore);
   assert.deepEqual(recorded, [2, SUPPORTED_LEVEL + 1]);
   assert.match(String(errors[0]), /upgrade fsched/);
 });
 
 test('only a cluster that begins at level 4 records that, also in its snapshots', () => {
-  const raised = (tables: Tables, ...levels: number[]): Tables => {
-    for (const level of levels) tables.carryOut({ type: 'feature-level', level, members: [] }, 0);
-    return tables;
+  const raised = (stateStore: StateStore, ...levels: number[]): StateStore => {
+    for (const level of levels) stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
+    return stateStore;
   };
-  const [fresh, restored] = [raised(new Tables(), 4), new Tables()];
+  const [fresh, restored] = [raised(new StateStore(), 4), new StateStore()];
   copy(fresh, restored);
   assert.deepEqual([fresh.foundedLevel, restored.foundedLevel], [4, 4]);
-  copy(raised(new Tables(), 3, 4), restored);
+  copy(raised(new StateStore(), 3, 4), restored);
   assert.deepEqual([restored.featureLevel, restored.foundedLevel], [4, undefined]);
-  assert.equal(raised(tablesWithTask().tables, 4).foundedLevel, undefined);
+  assert.equal(raised(stateWithTask().stateStore, 4).foundedLevel, undefined);
 });

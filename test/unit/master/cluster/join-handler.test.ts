@@ -14,7 +14,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { joinTokenOf, memberOf, peerId, newMemberOf as row } from '../../../builders/nouns.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../state/fixtures.ts';
 
 const [MASTER, FRIEND, LIAR, STRANGER] = ['master', 'friend', 'liar', 'stranger'].map(peerId) as [
   string,
@@ -41,10 +41,10 @@ const joined = (answerer: string, member: NewMember, token = TOKEN) =>
   ({ type: 'admit-joiner', member, proof: shown(answerer, member, token) }) as const;
 
 function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const propose = async (command: Command) => succeed(apply(command));
-  const admission = new JoinHandler({ mesh: { id: MASTER }, tables, propose, clock });
+  const admission = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   apply({ type: 'join-token-put', token: joinTokenOf(TOKEN, token), replaces: null });
   for (const id of [FRIEND, LIAR]) apply({ type: 'member-put', member: memberOf(id) });
   /** `ok`, or the code of the refusal. */
@@ -52,19 +52,19 @@ function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
     const answer = await admission.answer(from, request);
     return answer.type === 'refused' ? answer.code : answer.type;
   };
-  return { tables, apply, admission, ask, clock, propose };
+  return { stateStore, apply, admission, ask, clock, propose };
 }
 
 test('a member changes its own name and addresses, and the founder puts itself into the table', async () => {
-  const { ask, tables } = setUp();
+  const { ask, stateStore } = setUp();
   assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
-  assert.equal(tables.member(FRIEND)?.name, 'new');
+  assert.equal(stateStore.member(FRIEND)?.name, 'new');
   assert.equal(await ask(MASTER, { type: 'admit', member: row(MASTER) }), 'ok');
 });
 
 test('no member changes the row of another, or admits anybody by its word', async () => {
-  const { ask, tables } = setUp();
-  const before = tables.fingerprint();
+  const { ask, stateStore } = setUp();
+  const before = stateStore.fingerprint();
   for (const id of [FRIEND, MASTER, STRANGER]) {
     assert.equal(await ask(LIAR, { type: 'admit', member: row(id) }), 'NOT_YOURSELF', id);
     // All that a member knows of the token is its key.
@@ -73,21 +73,21 @@ test('no member changes the row of another, or admits anybody by its word', asyn
     const own = { ...shown(LIAR, row(id)), bearer: { type: 'peer', id: LIAR } as const };
     assert.equal(await ask(LIAR, { type: 'admit-joiner', member: row(id), proof: own }), 'NOT_PROVED', id);
   }
-  assert.equal(tables.fingerprint(), before);
+  assert.equal(stateStore.fingerprint(), before);
 });
 
 test('who is no member any more does not come back by announcing itself', async () => {
-  const { ask, apply, tables } = setUp();
+  const { ask, apply, stateStore } = setUp();
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER) }), 'NOT_YOURSELF');
   // Its news may be on the way to the log when it is removed.
   apply({ type: 'member-remove', id: FRIEND, atMs: 5 });
   const late = apply({ type: 'member-put', member: memberOf(FRIEND, { name: 'late' }) });
   assert.deepEqual(late, { ok: false, code: 'REMOVED' });
-  assert.equal(tables.member(FRIEND), undefined);
+  assert.equal(stateStore.member(FRIEND), undefined);
 });
 
 test('a joiner is admitted by the proof that it showed to who brings it, and by no other', async () => {
-  const { ask, tables } = setUp();
+  const { ask, stateStore } = setUp();
   const request = joined(FRIEND, row(STRANGER));
   assert.equal(await ask(LIAR, request), 'NOT_PROVED', 'a proof that was shown to another');
   assert.equal(await ask(FRIEND, { ...request, member: row(MASTER) }), 'NOT_PROVED', 'of another node');
@@ -96,41 +96,41 @@ test('a joiner is admitted by the proof that it showed to who brings it, and by 
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), 'another join token')), 'NOT_PROVED');
   assert.equal(await ask(FRIEND, request), 'ok');
   assert.deepEqual(
-    tables.member(STRANGER),
+    stateStore.member(STRANGER),
     memberOf(STRANGER, { joinedBy: tokenId(TOKEN), joinedAtMs: NOW_MS }),
   );
 });
 
 test('of two that come at two members with one use left, one is let in', async () => {
-  const { ask, tables } = setUp({ uses: 1 });
+  const { ask, stateStore } = setUp({ uses: 1 });
   const other = peerId('other');
   const answers = await Promise.all([
     ask(FRIEND, joined(FRIEND, row(STRANGER))),
     ask(LIAR, joined(LIAR, row(other))),
   ]);
   assert.deepEqual(answers.sort(), ['USED_UP', 'ok']);
-  assert.equal(tables.members().length, 3);
+  assert.equal(stateStore.members().length, 3);
 });
 
 test('who was let in and never heard of it is let in again by the same token, which counts once', async () => {
-  const { ask, tables, clock } = setUp({ uses: 1, role: 'worker', expiresAtMs: NOW_MS + 100 });
+  const { ask, stateStore, clock } = setUp({ uses: 1, role: 'worker', expiresAtMs: NOW_MS + 100 });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
-  const first = tables.member(STRANGER);
+  const first = stateStore.member(STRANGER);
   clock.advance(200);
   assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER, { name: 'again' }))), 'ok');
-  assert.deepEqual(tables.member(STRANGER), first, 'what is new of it it announces itself');
+  assert.deepEqual(stateStore.member(STRANGER), first, 'what is new of it it announces itself');
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'again' }) }), 'ok');
-  assert.deepEqual(tables.member(STRANGER), { ...first, name: 'again' });
-  assert.equal(tables.tokens.join(tokenId(TOKEN))?.used, 1);
+  assert.deepEqual(stateStore.member(STRANGER), { ...first, name: 'again' });
+  assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.used, 1);
 });
 
 test('a member can not take back the row of another by bringing its proof of before again', async () => {
-  const { ask, apply, tables, admission } = setUp();
+  const { ask, apply, stateStore, admission } = setUp();
   const proved = joined(LIAR, row(STRANGER, { apiToken: '1'.repeat(64) }));
   assert.equal(await ask(LIAR, proved), 'ok');
   const moved = row(STRANGER, { addresses: ['/ip4/192.0.2.9/tcp/1'], apiToken: '2'.repeat(64) });
   assert.equal(await ask(STRANGER, { type: 'admit', member: moved }), 'ok');
-  const before = tables.fingerprint();
+  const before = stateStore.fingerprint();
   assert.equal(await ask(LIAR, proved), 'ok');
   assert.ok((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok);
   const late = {
@@ -140,11 +140,11 @@ test('a member can not take back the row of another by bringing its proof of bef
     atMs: 9,
   } as const;
   assert.deepEqual(apply(late), { ok: true }, 'one that was on its way to the log');
-  assert.equal(tables.fingerprint(), before);
+  assert.equal(stateStore.fingerprint(), before);
 });
 
 test('a member changes its row a few times, and then once in half a minute: every log keeps each change', async () => {
-  const { ask, clock, tables } = setUp();
+  const { ask, clock, stateStore } = setUp();
   let changes = 0;
   const change = async (): Promise<string> => {
     const name = `name ${++changes}`;
@@ -153,7 +153,7 @@ test('a member changes its row a few times, and then once in half a minute: ever
   const answers: string[] = [];
   for (let call = 0; call < 100; call++) answers.push(await change());
   assert.deepEqual(new Set(answers.slice(4)), new Set(['TOO_OFTEN']));
-  assert.equal(tables.member(LIAR)?.name, 'name 4');
+  assert.equal(stateStore.member(LIAR)?.name, 'name 4');
   assert.equal(
     await ask(LIAR, { type: 'admit', member: row(LIAR, { name: 'name 4' }) }),
     'ok',
@@ -177,23 +177,23 @@ test('a node tells a few addresses of itself, none longer than the name of a hos
 });
 
 test('admissions that are under way together fill the cluster, and no more', async () => {
-  const { tables, apply, clock, ask } = setUp();
-  for (let at = tables.members().length; at < MAX_MEMBERS - 1; at++)
+  const { stateStore, apply, clock, ask } = setUp();
+  for (let at = stateStore.members().length; at < MAX_MEMBERS - 1; at++)
     apply({ type: 'member-put', member: memberOf(peerId(`member${at}e`)) });
   const begun: (() => void)[] = [];
   const propose = async (command: Command) => {
     await new Promise<void>((go) => begun.push(go));
     return succeed(apply(command));
   };
-  const admission = new JoinHandler({ mesh: { id: MASTER }, tables, propose, clock });
+  const admission = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   const late = ['one', 'two', 'three'].map((name) =>
     admission.answer(FRIEND, joined(FRIEND, row(peerId(name)))),
   );
   assert.equal(begun.length, 3, 'all have found room');
   for (const go of begun) go();
   assert.deepEqual((await Promise.all(late)).map(({ type }) => type).sort(), ['ok', 'refused', 'refused']);
-  assert.equal(tables.members().length, MAX_MEMBERS);
-  assert.equal(tables.tokens.join(tokenId(TOKEN))?.used, 1);
+  assert.equal(stateStore.members().length, MAX_MEMBERS);
+  assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.used, 1);
   assert.equal(await ask(FRIEND, joined(FRIEND, row(peerId('four')))), 'CONFLICT');
   assert.deepEqual(apply({ type: 'member-put', member: memberOf(peerId('five')) }), {
     ok: false,
@@ -239,14 +239,14 @@ test('a rotation while a node joins: the old token lets it in no more, the new o
 });
 
 test('a token for workers makes members that never vote, however they come', async () => {
-  const { ask, admission, tables } = setUp({ role: 'worker' });
+  const { ask, admission, stateStore } = setUp({ role: 'worker' });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
   const invited = peerId('invited');
   assert.ok((await admission.invited(tokenId(TOKEN), row(invited))).ok);
-  for (const id of [STRANGER, invited]) assert.equal(tables.member(id)?.mayVote, false);
+  for (const id of [STRANGER, invited]) assert.equal(stateStore.member(id)?.mayVote, false);
   // Nor by news of itself, or by another token.
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
-  assert.equal(tables.member(STRANGER)?.mayVote, false);
+  assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });
 
 test('who was called in by a dead token is refused with what to do', async () => {
@@ -285,55 +285,58 @@ test('addresses are multiaddrs of TCP', async () => {
 });
 
 test('who was called in is refused with an address that leads nowhere', async () => {
-  const { admission, tables } = setUp();
+  const { admission, stateStore } = setUp();
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
   assert.match(answer.ok ? '' : answer.error.message, /TCP multiaddr/);
-  assert.equal(tables.member(STRANGER), undefined);
+  assert.equal(stateStore.member(STRANGER), undefined);
 });
 
 test('a cluster with the most members there may be takes no other one, and news of those it has', async () => {
-  const { ask, apply, tables } = setUp();
-  for (let index = tables.members().length; index < MAX_MEMBERS; index += 1)
+  const { ask, apply, stateStore } = setUp();
+  for (let index = stateStore.members().length; index < MAX_MEMBERS; index += 1)
     apply({ type: 'member-put', member: memberOf(peerId(`n${index}z`)) });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'CONFLICT');
-  assert.equal(tables.members().length, MAX_MEMBERS);
+  assert.equal(stateStore.members().length, MAX_MEMBERS);
   assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
 });
 
 test('the founding token comes into a log that has none, once, and ends after its time', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const ownToken = { id: tokenId(TOKEN), key: joinKey(TOKEN) };
   const propose = async (command: Command) => succeed(apply(command));
   const put = (own: typeof ownToken | null, foundingTokenTtl: number | null = 500) =>
-    putFoundingToken({ foundingTokenTtl }, { self: MASTER, tables, ownToken: own, propose, clock, logger });
+    putFoundingToken(
+      { foundingTokenTtl },
+      { self: MASTER, stateStore, ownToken: own, propose, clock, logger },
+    );
   await put(null);
-  assert.deepEqual(tables.tokens.joinTokens(), []);
+  assert.deepEqual(stateStore.tokens.joinTokens(), []);
   await put(ownToken);
-  assert.equal(tables.tokens.join(ownToken.id)?.expiresAtMs, clock.nowMs() + 500);
+  assert.equal(stateStore.tokens.join(ownToken.id)?.expiresAtMs, clock.nowMs() + 500);
   await put({ id: tokenId('of another member'), key: joinKey('of another member') });
-  assert.equal(tables.tokens.joinTokens().length, 1);
-  tables.reset();
+  assert.equal(stateStore.tokens.joinTokens().length, 1);
+  stateStore.reset();
   await put(ownToken, null);
-  assert.equal(tables.tokens.join(ownToken.id)?.expiresAtMs, null);
+  assert.equal(stateStore.tokens.join(ownToken.id)?.expiresAtMs, null);
 });
 
 test('the founding token goes with who founded the cluster, and with members of before there were tokens', async () => {
-  const { apply, ask, tables } = setUp();
-  assert.equal(tables.member(FRIEND)?.joinedBy, null);
+  const { apply, ask, stateStore } = setUp();
+  assert.equal(stateStore.member(FRIEND)?.joinedBy, null);
   apply({ type: 'member-remove', id: FRIEND, atMs: 9 });
-  assert.equal(tables.tokens.join(tokenId(TOKEN))?.revokedAtMs, 9);
+  assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.revokedAtMs, 9);
   assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER))), 'REVOKED');
 });
 
 test('a node below the feature level is refused, even if the raise overtakes its admission', async () => {
-  const { tables, apply, ask, admission, clock } = setUp();
+  const { stateStore, apply, ask, admission, clock } = setUp();
   const request = joined(FRIEND, row(STRANGER));
   const propose = async (command: Command) => {
     apply({ type: 'feature-level', level: 2, members: [FRIEND, LIAR] });
     return succeed(apply(command));
   };
-  const overtaken = await new JoinHandler({ mesh: { id: MASTER }, tables, propose, clock }).answer(
+  const overtaken = await new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock }).answer(
     FRIEND,
     request,
   );
@@ -341,6 +344,9 @@ test('a node below the feature level is refused, even if the raise overtakes its
   assert.match(overtaken.message, /supports feature level 1, but the cluster is at level 2/);
   assert.equal(await ask(FRIEND, request), 'OUTDATED');
   assert.equal((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok, false);
-  assert.deepEqual([tables.member(STRANGER), tables.tokens.join(tokenId(TOKEN))?.used], [undefined, 0]);
+  assert.deepEqual(
+    [stateStore.member(STRANGER), stateStore.tokens.join(tokenId(TOKEN))?.used],
+    [undefined, 0],
+  );
   assert.equal(await ask(FRIEND, { ...request, featureLevel: 2 }), 'ok');
 });

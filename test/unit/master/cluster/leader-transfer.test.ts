@@ -3,21 +3,21 @@ import { test } from 'node:test';
 import { emptyStatus } from '../../../../node/consensus/status-view.ts';
 import type { ConsensusStatus, NodeId } from '../../../../node/consensus/types.ts';
 import { LeaderTransfer } from '../../../../node/master/cluster/leader-transfer.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../state/fixtures.ts';
 
 const [A, B, C, L] = ['a', 'b', 'c', 'l'].map(peerId) as [string, string, string, string];
 
 /** A leads B and C; C has more of the log, and L has no vote. */
 function setUp() {
   const clock = new FakeClock();
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const id of [A, B, C, L]) apply({ type: 'member-put', member: memberOf(id) });
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const peer = (matchIndex: number, active = true) => ({
     matchIndex,
     nextIndex: matchIndex + 1,
@@ -40,14 +40,20 @@ function setUp() {
     return fail({ code: 'TIMED_OUT' } as const);
   };
   const consensus = { status: () => status, transfer };
-  const succession = new LeaderTransfer({ consensus, tables, board, clock, logger: silentLogger });
+  const leaderTransfer = new LeaderTransfer({
+    consensus,
+    stateStore,
+    statusCache,
+    clock,
+    logger: silentLogger,
+  });
   const drain = (id: string, drained = true) => apply({ type: 'member-drain', id, drained, atMs: 1 });
-  return { clock, board, succession, asked, drain, progress, peer };
+  return { clock, statusCache, leaderTransfer, asked, drain, progress, peer };
 }
 
 test('a drained master hands over to a voter that is not drained, and tries ever more seldom', async () => {
-  const { clock, succession, asked, drain } = setUp();
-  succession.start();
+  const { clock, leaderTransfer, asked, drain } = setUp();
+  leaderTransfer.start();
   await clock.pass(1_000);
   assert.deepEqual(asked, []);
   drain(A);
@@ -60,18 +66,18 @@ test('a drained master hands over to a voter that is not drained, and tries ever
   drain(B);
   await clock.pass(120_000);
   assert.deepEqual(asked, [], 'somebody has to lead');
-  succession.stop();
+  leaderTransfer.stop();
 });
 
 test('leadership goes to who is asked for, or to who has most of the log and stays', async () => {
-  const { board, succession, asked, progress, peer } = setUp();
+  const { statusCache, leaderTransfer, asked, progress, peer } = setUp();
   const begin = async (to: string | null): Promise<string> => {
-    const answer = succession.begin(to);
+    const answer = leaderTransfer.begin(to);
     await settled();
     return answer.ok ? answer.value.id : answer.error.code;
   };
   assert.equal(await begin(null), C);
-  board.hear({ ...noticeOf(C), takesRuns: false });
+  statusCache.hear({ ...noticeOf(C), takesRuns: false });
   assert.equal(await begin(null), B);
   assert.equal(await begin(C), C);
   assert.deepEqual(asked, [C, B, C]);

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { type AliasChange, AliasService } from '../../../../node/master/functions/alias-service.ts';
 import { deleteTask } from '../../../../node/master/functions/delete-task.ts';
 import type { Propose } from '../../../../node/master/propose.ts';
-import { Tables } from '../../../../node/state/tables.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../../../protocols/schema/alias.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
@@ -13,13 +13,13 @@ import { handlerTask } from '../../../builders/handler-task.ts';
 import { aliasOf } from '../../../builders/nouns.ts';
 import { aRouteSet } from '../../../builders/routes.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
-import { spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const LIVE = { tenant: 'default', functionName: 'f', name: 'live' };
 const codeOf = (answer: Answer<unknown>): string => (answer.ok ? 'ok' : answer.error.code);
 
 function setUp(level = 4) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   const create = (id: string, changes = {}) =>
     apply({ type: 'task-create', task: { ...TASK, id, name: 'f', ...changes } });
@@ -36,10 +36,10 @@ function setUp(level = 4) {
       loads.push(`${taskId} ${replaces}`);
       if (taskId === 'slow') await once(signal, 'abort');
     },
-    tables,
+    stateStore,
     propose,
     clock,
-    board: { get: () => undefined },
+    statusCache: { get: () => undefined },
     random: { id: () => `r${++ids}` },
   });
   const put = async (change: AliasChange, key = LIVE) => codeOf(await service.put(key, change));
@@ -47,35 +47,38 @@ function setUp(level = 4) {
     codeOf(
       await deleteTask(
         { id, force: true },
-        { tables, propose, clock, cancel: () => assert.fail('cancelled a run') },
+        { stateStore, propose, clock, cancel: () => assert.fail('cancelled a run') },
       ),
     );
-  return { tables, apply, create, service, put, remove, loads, clock };
+  return { stateStore, apply, create, service, put, remove, loads, clock };
 }
 
 test('a change keeps the fields that it omits, and always makes a new revision', async () => {
-  const { tables, put } = setUp();
+  const { stateStore, put } = setUp();
   await put({ version: 1, description: 'prod', url: 'public' });
   await put({ canary: { version: 3, weight: 0.1 } });
-  const { createdAtMs = 0, updatedAtMs = 0 } = tables.aliases.get(LIVE) ?? {};
+  const { createdAtMs = 0, updatedAtMs = 0 } = stateStore.aliases.get(LIVE) ?? {};
   const kept = { description: 'prod', createdAtMs, updatedAtMs };
   assert.deepEqual(
-    tables.aliases.get(LIVE),
+    stateStore.aliases.get(LIVE),
     aliasOf('f', 'f1', { ...kept, url: 'public', canary: { taskId: 'f3', weight: 0.1 }, revision: 'r2' }),
   );
   await put({ version: 2, canary: null, url: null });
-  assert.deepEqual(tables.aliases.get(LIVE), aliasOf('f', 'f2', { ...kept, revision: 'r3' }));
-  assert.deepEqual([tables.taskNamed('f@live')?.id, tables.taskNamed('f@live', 'acme')], ['f2', undefined]);
+  assert.deepEqual(stateStore.aliases.get(LIVE), aliasOf('f', 'f2', { ...kept, revision: 'r3' }));
+  assert.deepEqual(
+    [stateStore.taskNamed('f@live')?.id, stateStore.taskNamed('f@live', 'acme')],
+    ['f2', undefined],
+  );
 });
 
 test('of simultaneous changes with one revision only the first succeeds, and unconditional ones all apply', async () => {
-  const { tables, put, service } = setUp();
+  const { stateStore, put, service } = setUp();
   const race = (ifRevision: string | null) =>
     Promise.all([1, 2].map((version) => put({ version, ifRevision })));
   assert.deepEqual(await race(null), ['ok', 'CONFLICT']);
   assert.deepEqual(await race('r1'), ['ok', 'CONFLICT']);
   assert.deepEqual(await Promise.all([put({ version: 3 }), put({ description: 'x' })]), ['ok', 'ok']);
-  const { taskId, description, revision } = tables.aliases.get(LIVE) ?? {};
+  const { taskId, description, revision } = stateStore.aliases.get(LIVE) ?? {};
   assert.deepEqual([taskId, description], ['f3', 'x']);
   const deletions = [];
   for (const each of ['r1', revision, revision]) deletions.push(codeOf(await service.delete(LIVE, each)));
@@ -83,7 +86,7 @@ test('of simultaneous changes with one revision only the first succeeds, and unc
 });
 
 test('invalid aliases are refused and store nothing', async () => {
-  const { tables, put, create } = setUp();
+  const { stateStore, put, create } = setUp();
   create('f4', { deployment: handlerTask('f').deployment });
   create('odd', { name: 'f@taken' });
   create('host', { name: 'f--host', settings: { url: 'token' } });
@@ -105,7 +108,7 @@ test('invalid aliases are refused and store nothing', async () => {
   ];
   for (const [change, key, code] of refusals)
     assert.equal(await put(change, { ...LIVE, ...key }), code, JSON.stringify([change, key]));
-  assert.deepEqual(tables.aliases.all(), []);
+  assert.deepEqual(stateStore.aliases.all(), []);
   assert.equal(await setUp(3).put({ version: 1 }), 'CONFLICT');
 });
 
@@ -124,51 +127,54 @@ test('the state machine checks the level, the versions and the number of aliases
 });
 
 test('not even force deletes a version that an alias needs, and no run is cancelled for it', async () => {
-  const { apply, put, remove, tables } = setUp();
+  const { apply, put, remove, stateStore } = setUp();
   await put({ version: 1, canary: { version: 2, weight: 0 } });
   apply({ type: 'run-create', spec: spec('r', { taskId: 'f1' }), assignment: null });
   assert.deepEqual([await remove('f1'), await remove('f2')], ['CONFLICT', 'CONFLICT']);
   assert.deepEqual(apply({ type: 'task-delete', taskId: 'f2' }), { ok: false, code: 'IN_USE' });
   apply({ type: 'run-cancel', runId: 'r', atMs: 2 });
   await put({ version: 'latest', canary: null });
-  assert.equal(tables.taskNamed('f@live')?.id, 'f3');
+  assert.equal(stateStore.taskNamed('f@live')?.id, 'f3');
   assert.deepEqual([await remove('f3'), await remove('f1'), await remove('f2')], ['ok', 'ok', 'CONFLICT']);
-  assert.equal(tables.taskNamed('f@live')?.id, 'f2');
+  assert.equal(stateStore.taskNamed('f@live')?.id, 'f2');
 });
 
 test('a version that is deleted while its alias is being committed gets no alias', async () => {
-  const { apply, put, tables } = setUp();
+  const { apply, put, stateStore } = setUp();
   const pending = put({ version: 2 });
   apply({ type: 'task-delete', taskId: 'f2' });
-  assert.deepEqual([await pending, tables.aliases.all()], ['CONFLICT', []]);
+  assert.deepEqual([await pending, stateStore.aliases.all()], ['CONFLICT', []]);
 });
 
 test('aliases survive a snapshot, and keep their tenant from being deleted', async () => {
-  const { tables, apply, create, put } = setUp();
+  const { stateStore, apply, create, put } = setUp();
   apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
   create('a1', { tenant: 'acme' });
   await put({ version: 1 }, { ...LIVE, tenant: 'acme' });
   await put({ version: 1, canary: { version: 2, weight: 0.3 } });
-  const copy = new Tables();
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
-  assert.deepEqual([copy.aliases.all(), copy.fingerprint()], [tables.aliases.all(), tables.fingerprint()]);
+  assert.deepEqual(
+    [copy.aliases.all(), copy.fingerprint()],
+    [stateStore.aliases.all(), stateStore.fingerprint()],
+  );
   assert.equal(copy.taskNamed('f@live', 'acme')?.id, 'a1');
   assert.deepEqual(apply({ type: 'tenant-delete', name: 'acme' }), { ok: false, code: 'IN_USE' });
 });
 
 test('versions are loaded before they get calls, but a slow one delays the move by at most 5 s', async () => {
-  const { tables, put, create, loads, clock } = setUp();
+  const { stateStore, put, create, loads, clock } = setUp();
   create('slow');
   await put({ version: 1 });
   await put({ canary: { version: 2, weight: 0.1 } });
   await put({ canary: { version: 2, weight: 0.5 } });
   const move = put({ version: 4, canary: null });
   await clock.pass(4_900);
-  assert.equal(tables.taskNamed('f@live')?.id, 'f1');
+  assert.equal(stateStore.taskNamed('f@live')?.id, 'f1');
   await clock.pass(100);
-  assert.deepEqual([await move, tables.taskNamed('f@live')?.id], ['ok', 'slow']);
+  assert.deepEqual([await move, stateStore.taskNamed('f@live')?.id], ['ok', 'slow']);
   assert.deepEqual(loads, ['f1 -', 'f2 -', 'slow f1']);
 });
 

@@ -5,10 +5,10 @@ import type { Propose } from '../../../../node/master/propose.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 function setUp(runs: number) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const start = (id: string): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: null });
   };
@@ -23,45 +23,45 @@ function setUp(runs: number) {
     await null;
     state.together -= 1;
     const { ok } = apply({ type: 'run-cancel', runId, atMs: 5 });
-    const run = tables.run(runId);
+    const run = stateStore.run(runId);
     return ok && run ? succeed(run) : fail({ code: 'CONFLICT', message: 'it is over' });
   };
   const remove = async (force: boolean, over: { readonly cancel?: typeof cancel } = {}) => {
     const answer = await deleteTask(
       { id: TASK.id, force },
-      { tables, propose, cancel, clock: new FakeClock(), ...over },
+      { stateStore, propose, cancel, clock: new FakeClock(), ...over },
     );
     return answer.ok ? answer.value.cancelledRuns.length : answer.error;
   };
-  return { tables, apply, start, state, remove };
+  return { stateStore, apply, start, state, remove };
 }
 
 test('a task that nobody runs is deleted once', async () => {
-  const { remove, tables } = setUp(0);
+  const { remove, stateStore } = setUp(0);
   assert.equal(await remove(false), 0);
-  assert.equal(tables.task(TASK.id), undefined);
+  assert.equal(stateStore.task(TASK.id), undefined);
   const message = 'there is no task "task-1"; GET /tasks lists them';
   assert.deepEqual(await remove(true), { code: 'NOT_FOUND', message });
 });
 
 test('runs that wait keep it, and the refusal says what to do', async () => {
-  const { remove, tables } = setUp(2);
+  const { remove, stateStore } = setUp(2);
   const message =
     '2 runs of task task-1 are queued or running; wait until they have finished, or cancel them too (force=true, --force)';
   assert.deepEqual(await remove(false), { code: 'CONFLICT', message });
-  assert.equal(tables.activeRuns().length, 2);
+  assert.equal(stateStore.activeRuns().length, 2);
 });
 
 test('by force they are cancelled first, some at a time, and those that come meanwhile', async () => {
-  const { remove, tables, start, state } = setUp(150);
+  const { remove, stateStore, start, state } = setUp(150);
   let late = 0;
   state.onPropose = () => {
     if (late < 2) start(`late${late++}`);
   };
   assert.equal(await remove(true), 152);
   assert.equal(state.mostTogether, 64);
-  assert.equal(tables.task(TASK.id), undefined);
-  assert.ok([...tables.runs()].every((run) => run.state === 'cancelled'));
+  assert.equal(stateStore.task(TASK.id), undefined);
+  assert.ok([...stateStore.runs()].every((run) => run.state === 'cancelled'));
 });
 
 test('one that ended by itself meanwhile is no hindrance', async () => {
@@ -75,7 +75,7 @@ test('one that ended by itself meanwhile is no hindrance', async () => {
 });
 
 test('it gives up against somebody who starts runs without end, and where nothing can be committed', async () => {
-  const { remove, start, state, tables } = setUp(0);
+  const { remove, start, state, stateStore } = setUp(0);
   let late = 0;
   state.onPropose = () => start(`late${late++}`);
   const refused = await remove(true);
@@ -84,5 +84,5 @@ test('it gives up against somebody who starts runs without end, and where nothin
   const cancel = async () => fail({ code: 'NO_MASTER', message: 'try again', retryAfterSeconds: 1 } as const);
   const lost = await remove(true, { cancel });
   assert.ok(typeof lost === 'object' && lost.code === 'NO_MASTER');
-  assert.ok(tables.task(TASK.id));
+  assert.ok(stateStore.task(TASK.id));
 });

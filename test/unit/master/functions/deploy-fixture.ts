@@ -21,7 +21,7 @@ import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../support/no-images.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, stateWithTask } from '../../state/fixtures.ts';
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 
@@ -29,19 +29,19 @@ const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 export function setUp(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'fsched-deploy-test-'));
   t.after(() => rmSync(root, { recursive: true }));
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level: 2, members: [] });
   const clock = new FakeClock();
-  const watch = new RunWatch({ tables, clock });
+  const watch = new RunWatch({ stateStore, clock });
   const platforms: Record<string, string> = { a: 'x64' };
   let ids = 0;
   const common = {
-    tables,
+    stateStore,
     clock,
     logger: silentLogger,
     random: { next: () => 0, id: () => `id-${++ids}` },
     propose: async (command: Command) => succeed(apply(command)),
-    board: {
+    statusCache: {
       get: (node: string) =>
         ({ heardAtMs: 0, notice: noticeOf(node, { platforms: { python: platforms[node] ?? '' } }) }) as never,
     },
@@ -70,7 +70,7 @@ export function setUp(t: TestContext) {
       tasks: new TaskService({ maxUploadBytes: 0 }, { ...common, replicate: () => assert.fail(), vault }),
       vault,
       load: async (id) =>
-        loads[configOf(tables.task(id) ?? assert.fail()).environment?.LOAD ?? ''] ?? { type: 'loaded' },
+        loads[configOf(stateStore.task(id) ?? assert.fail()).environment?.LOAD ?? ''] ?? { type: 'loaded' },
       domains: () => Object.keys(platforms).map((node) => ({ node }) as DomainOffer),
       images: NO_IMAGES,
       files: { upload: async () => fail({ code: 'UNAVAILABLE', message: 'no uploads here' }) },
@@ -79,7 +79,7 @@ export function setUp(t: TestContext) {
       },
       admit: async (wanted) => {
         apply({ type: 'run-create', spec: wanted, assignment: assignment() });
-        return succeed(tables.run(wanted.id) ?? assert.fail());
+        return succeed(stateStore.run(wanted.id) ?? assert.fail());
       },
       finished: (id, signal) => watch.finished(id, signal),
       discard: (id) => deleteTask({ id, force: true }, { ...common, cancel: () => assert.fail() }),
@@ -111,7 +111,7 @@ export function setUp(t: TestContext) {
 
   /** Finishes the next build run with this product, or fails it. */
   async function build(product: string | null) {
-    const { spec: own } = await eventually('a build', () => tables.activeRuns()[0]);
+    const { spec: own } = await eventually('a build', () => stateStore.activeRuns()[0]);
     const files = product === null ? [] : [{ name: own.outputs?.[0] ?? '', sha256: hash(product), size: 1 }];
     apply({ ...finish(own.id, 1, 1, { files }), state: product === null ? 'failed' : 'succeeded' });
     await settled();
@@ -121,12 +121,12 @@ export function setUp(t: TestContext) {
   /** Deploys, and answers every build step with the same lock and environment. */
   async function complete(...request: Parameters<typeof deploy>) {
     const stages: unknown[] = [];
-    const stop = tables.onApplied((command) => {
+    const stop = stateStore.onApplied((command) => {
       if (command.type !== 'run-create') return;
       stages.push(command.spec.build?.stage);
       void build(command.spec.command);
     });
     return [await deploy(...request).finally(stop), ...stages];
   }
-  return { tables, apply, clock, platforms, functions, deploy, build, complete, answers };
+  return { stateStore, apply, clock, platforms, functions, deploy, build, complete, answers };
 }

@@ -7,25 +7,25 @@ import { spec, TASK } from '../../state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
 test('dependencies are installed once per tenant, lock and platform', async (t) => {
-  const { complete, tables } = setUp(t);
+  const { complete, stateStore } = setUp(t);
   assert.deepEqual(await complete('numpy'), ['1 installed', 'resolve', 'install']);
   assert.deepEqual(await complete('numpy'), ['2 reused']);
   assert.deepEqual(await complete('numpy>=1'), ['3 reused', 'resolve']);
   assert.deepEqual(await complete('numpy', { upgrade: true }), ['4 reused', 'resolve']);
   assert.deepEqual(await complete('numpy', { tenant: 'other' }), ['1 installed', 'resolve', 'install']);
-  assert.deepEqual(tables.files.all(), []);
+  assert.deepEqual(stateStore.files.all(), []);
 });
 
 test('the previous version stays live during a build and after its failure', async (t) => {
-  const { deploy, build, tables } = setUp(t);
+  const { deploy, build, stateStore } = setUp(t);
   await deploy('');
-  const [live, before] = [tables.taskNamed('f'), tables.tasks()];
+  const [live, before] = [stateStore.taskNamed('f'), stateStore.tasks()];
   const failing = deploy('numpy');
   await build('lock');
-  assert.deepEqual([tables.taskNamed('f'), tables.taskNamed('f@2')], [live, undefined]);
+  assert.deepEqual([stateStore.taskNamed('f'), stateStore.taskNamed('f@2')], [live, undefined]);
   await build(null);
   assert.equal(await failing, 'UNPROCESSABLE');
-  assert.deepEqual(tables.tasks(), before);
+  assert.deepEqual(stateStore.tasks(), before);
 });
 
 test('the warnings of a declaration come with every deployment, also without a build', async (t) => {
@@ -65,20 +65,20 @@ test('a slow deployment does not replace a later one', async (t) => {
 });
 
 test('a new master discards the staged tasks of the old one', async (t) => {
-  const { apply, functions, tables } = setUp(t);
+  const { apply, functions, stateStore } = setUp(t);
   apply({ type: 'task-create', task: { ...TASK, id: 'staged', staged: true } });
   functions.start();
   await settled();
-  assert.deepEqual(tables.tasks(), [TASK]);
+  assert.deepEqual(stateStore.tasks(), [TASK]);
 });
 
 test('a new platform gets its own environment from the same lock, and runs wait only if they must', async (t) => {
-  const { complete, build, tables, clock, platforms, functions } = setUp(t);
+  const { complete, build, stateStore, clock, platforms, functions } = setUp(t);
   functions.start();
   await complete('numpy');
-  const task = tables.taskNamed('f') ?? assert.fail();
+  const task = stateStore.taskNamed('f') ?? assert.fail();
   const run = spec('run', { taskId: task.id });
-  const fitness = new NodeFitness({ tables });
+  const fitness = new NodeFitness({ stateStore });
   platforms.b = 'arm64';
   for (const [node, python] of Object.entries(platforms)) fitness.update({ node, platforms: { python } });
   assert.deepEqual([[...fitness.unfitFor(run)], functions.holds(run)], [['b'], null]);
@@ -106,24 +106,24 @@ test('a function URL needs feature level 3, a handler and a name that fits a hos
 });
 
 test('a slowdown limit needs feature level 4, and is stored with the version', async (t) => {
-  const { deploy, tables, apply } = setUp(t);
+  const { deploy, stateStore, apply } = setUp(t);
   const config = { max_slowdown: 1.1 };
   apply({ type: 'feature-level', level: 3, members: [] });
   assert.equal(await deploy('', { config }), 'CONFLICT');
   apply({ type: 'feature-level', level: 4, members: [] });
   assert.equal(await deploy('', { config }), '1 none');
-  assert.equal(tables.taskNamed('f', 'default')?.settings?.maxSlowdown, 1.1);
+  assert.equal(stateStore.taskNamed('f', 'default')?.settings?.maxSlowdown, 1.1);
 });
 
 /** Deploys and benchmarks version 1, and returns what each change would then do to its profile. */
 async function afterBenchmark(t: TestContext) {
-  const { complete, apply, tables, answers } = setUp(t);
+  const { complete, apply, stateStore, answers } = setUp(t);
   await complete('');
   apply({ type: 'profile-put', profile: profileOf({ taskId: answers[0]?.task.id ?? '' }) });
   return async (...request: Parameters<typeof complete>) => {
     assert.match(String((await complete(...request))[0]), /^\d/, JSON.stringify(request));
     const { task, carryOver } = answers.at(-1) ?? assert.fail();
-    assert.equal(tables.profiles(task.id).length, carryOver?.count ?? 0);
+    assert.equal(stateStore.profiles(task.id).length, carryOver?.count ?? 0);
     return carryOver;
   };
 }

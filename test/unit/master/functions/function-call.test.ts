@@ -9,15 +9,15 @@ import { predictedSize, profilesFor } from '../../../../node/master/functions/in
 import type { FunctionSettings } from '../../../../protocols/schema/function-settings.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../builders/nouns.ts';
-import { assignment, finish, LLC, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const HANDLER = {
   deployment: { handler: { runtime: 'python', file: 'sort.py', name: 'handler' }, dependencies: null },
 } as const;
 const input = (name: string) => ({ name, sha256: TASK.sha256 });
 
-function call(changes: Partial<Task>, request: CallRequest, { tables } = tablesWithTask()) {
-  const answer = prepareCall(tables, { ...TASK, ...changes }, request);
+function call(changes: Partial<Task>, request: CallRequest, { stateStore } = stateWithTask()) {
+  const answer = prepareCall(stateStore, { ...TASK, ...changes }, request);
   if (!answer.ok) throw new Error(`${answer.error.code}: ${answer.error.message}`);
   return answer.value;
 }
@@ -56,14 +56,14 @@ test('a size without a source is marked as a guess and keeps its released value'
 });
 
 test('an empty event has size 0 only while the handler has no other sizes', () => {
-  const state = tablesWithTask();
+  const state = stateWithTask();
   assert.equal(call(HANDLER, { parameters: '{}' }, state).sizeGuess, undefined);
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 1000 }) });
   assert.deepEqual(call(HANDLER, { parameters: '{}' }, state).sizeGuess, { field: null });
 });
 
 test('with an unsized profile no size is guessed, and the event stays as it is', () => {
-  const state = tablesWithTask();
+  const state = stateWithTask();
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 0, unsized: true }) });
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 1000 }) });
   for (const parameters of ['{"size":100000}', '[1,2]', '"text"', '{}', null]) {
@@ -85,16 +85,16 @@ test('an unsized profile predicts every call, until a stated size has profiles o
 });
 
 test('times at a guessed size are no evidence for the model, but remain for speculative execution', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   for (const each of [spec('real'), spec('guessed', { sizeGuess: { field: null } })]) {
     apply({ type: 'run-create', spec: each, assignment: assignment() });
     apply(finish(each.id, 1, 1, { llc: LLC, executionTimeNs: 1e9 }));
   }
   assert.deepEqual(
-    tables.runTimes(TASK.id).map(({ times }) => times.length),
+    stateStore.runTimes(TASK.id).map(({ times }) => times.length),
     [1],
   );
-  assert.equal(tables.runTimes(TASK.id, { withGuessed: true }).length, 2);
+  assert.equal(stateStore.runTimes(TASK.id, { withGuessed: true }).length, 2);
 });
 
 test('setting a field leaves the rest of the event unchanged', () => {

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { TaskService } from '../../../../node/master/functions/task-service.ts';
 import type { UploadFields } from '../../../../node/master/requests.ts';
 import { keyIdOf, type Owner, seal } from '../../../../node/secrets/sealing.ts';
-import { Tables } from '../../../../node/state/tables.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import type { Needs } from '../../../../protocols/schema/fields.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
@@ -16,7 +16,7 @@ import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../../builders/archives.ts';
 import { memberOf, peerId } from '../../../builders/nouns.ts';
 import { aProfile } from '../../rest/fixtures.ts';
-import { tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../state/fixtures.ts';
 
 const NODE = peerId('node-a');
 const KEY = new Uint8Array(32);
@@ -25,7 +25,7 @@ const SECRET = { name: 'A', value: Buffer.from('s') };
 test('a task whose processes can not stand ready is refused before anything is kept of it', async () => {
   const proposed: Command[] = [];
   const service = new TaskService({ maxUploadBytes: 10 }, {
-    tables: new Tables(),
+    stateStore: new StateStore(),
     shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }) },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => {
@@ -63,7 +63,7 @@ test('a task whose processes can not stand ready is refused before anything is k
 });
 
 test('a tenant stores no more than it may, with what its parts have', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const limits = { ...NO_LIMITS, storedBytes: 100 };
   for (const [name, own] of [
     ['a', limits],
@@ -72,7 +72,7 @@ test('a tenant stores no more than it may, with what its parts have', async () =
     apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: own, createdAtMs: 1 } });
   let made = 0;
   const service = new TaskService({ maxUploadBytes: 1000 }, {
-    tables,
+    stateStore,
     shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => succeed(apply(command)),
@@ -92,11 +92,11 @@ test('a tenant stores no more than it may, with what its parts have', async () =
 });
 
 test('the same file under the same name is the same task; another version keeps what was measured of its program', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
-    tables,
+    stateStore,
     shelf: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);
@@ -126,7 +126,7 @@ test('the same file under the same name is the same task; another version keeps 
     return answer.ok ? answer.value.id : answer.error.code;
   };
   apply({ type: 'profile-put', profile: { ...aProfile('task-1', 1), taskId: 'task-1' } });
-  const measured = (id: string) => tables.profiles(id).length;
+  const measured = (id: string) => stateStore.profiles(id).length;
   assert.equal(await upload('a'), 'task-1');
   assert.equal(await upload('b'), 'task-2');
   assert.equal(await upload('a'), 'task-3', 'it is the newest again');
@@ -150,7 +150,7 @@ test('what is started of an archive says how, and what is none is refused', asyn
   try {
     await writeFile(path, storedZip({ 'a/main.py': 'x', 'a/run': '#!/usr/bin/env ruby -w\n' }));
     const service = new TaskService({ maxUploadBytes: 10 }, {
-      tables: new Tables(),
+      stateStore: new StateStore(),
       shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
       replicate: async () => succeed(undefined),
       propose: async () => succeed({ ok: true }),
@@ -174,11 +174,11 @@ test('what is started of an archive says how, and what is none is refused', asyn
 });
 
 test('the limit of a function is set with a version and kept by those that follow', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(NODE) });
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
-    tables,
+    stateStore,
     shelf: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);
@@ -205,7 +205,7 @@ test('the limit of a function is set with a version and kept by those that follo
     });
     return answer.ok ? [answer.value.id, answer.value.maxRunning] : answer.error.code;
   };
-  const limits = () => tables.tasks().map(({ maxRunning }) => maxRunning);
+  const limits = () => stateStore.tasks().map(({ maxRunning }) => maxRunning);
   assert.deepEqual(await upload('b', 3), ['task-2', 3]);
   assert.deepEqual(await upload('b', 2), ['task-2', 2], 'no other version for it');
   assert.deepEqual(await upload('c'), ['task-3', 2]);

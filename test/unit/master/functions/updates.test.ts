@@ -10,7 +10,7 @@ import { setUp } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {
   const world = setUp(t);
-  const { functions, tables } = world;
+  const { functions, stateStore } = world;
   world.apply({ type: 'feature-level', level: 4, members: [] });
   const requestOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
     ...{ tenant: 'default', name: 'f', mayKeepSecrets: true, changes },
@@ -20,7 +20,7 @@ function atLevel4(t: TestContext) {
     const answer = await functions.service.deploy(requestOf(...request));
     return answer.ok ? answer.value.task.version : answer.error.code;
   };
-  const live = () => tables.taskNamed('f') ?? assert.fail();
+  const live = () => stateStore.taskNamed('f') ?? assert.fail();
   return { ...world, requestOf, update, live };
 }
 
@@ -35,14 +35,14 @@ test('a version that does not load goes live only if it breaks nothing', async (
     ['no-node', 'no-node', '2 none'],
   ] as const;
   for (const [previous, next, expected] of cases) {
-    const { deploy, answers, tables } = atLevel4(t);
+    const { deploy, answers, stateStore } = atLevel4(t);
     if (previous !== null) await deploy('', { config: { environment: { LOAD: previous } } });
     assert.equal(
       await deploy('', { config: { environment: { LOAD: next } } }),
       expected,
       `${previous} ${next}`,
     );
-    assert.ok(!tables.tasks().some(({ staged }) => staged));
+    assert.ok(!stateStore.tasks().some(({ staged }) => staged));
     if (previous === null) assert.match(answers[0]?.warnings.join() ?? '', /the stack.*the output/s);
   }
 });
@@ -66,25 +66,28 @@ test('verification is skipped on request, and with a warning until all members a
 });
 
 test('an update keeps code, dependencies and profiles, and does not read fsched.json again', async (t) => {
-  const { complete, update, live, apply, tables } = atLevel4(t);
+  const { complete, update, live, apply, stateStore } = atLevel4(t);
   await complete('numpy', { files: { 'fsched.json': '{"url": "public", "cpus": 2, "max_running": 3}' } });
   const first = live();
   apply({ type: 'profile-put', profile: profileOf({ taskId: first.id }) });
   assert.equal(await update({ url: null, time_limit_seconds: 9 }), 2);
   assert.deepEqual(configOf(live()), { cpus: 2, max_running: 3, time_limit_seconds: 9 });
-  assert.deepEqual([live().deployment, tables.profiles(live().id).length], [first.deployment, 1]);
+  assert.deepEqual([live().deployment, stateStore.profiles(live().id).length], [first.deployment, 1]);
   assert.equal(await update({ handler: 'app.handler', max_running: null }), 2);
   assert.deepEqual(
-    [configOf(live()), tables.task(first.id)?.maxRunning],
+    [configOf(live()), stateStore.task(first.id)?.maxRunning],
     [{ cpus: 2, time_limit_seconds: 9 }, undefined],
   );
   assert.equal(await update({ environment: { THREADS: '8' } }), 3);
-  assert.deepEqual(tables.profiles(live().id), []);
+  assert.deepEqual(stateStore.profiles(live().id), []);
   assert.equal(await update({ min_instances: 3, max_instances: 2 }), 'BAD_REQUEST');
   assert.equal(await update({}, { name: 'f@1' }), 'NOT_FOUND');
 
   assert.equal(await update({}, { from: first.id }), 4);
-  assert.deepEqual([configOf(live()), tables.profiles(live().id).length], [{ url: 'public', cpus: 2 }, 1]);
+  assert.deepEqual(
+    [configOf(live()), stateStore.profiles(live().id).length],
+    [{ url: 'public', cpus: 2 }, 1],
+  );
   assert.equal(await update({}, { from: first.id }), 4);
 });
 
@@ -132,14 +135,14 @@ test('secrets are kept, replaced and removed one by one, and keeping one needs t
 });
 
 test('prepared versions are invisible until one write commits them all', async (t) => {
-  const { deploy, functions, requestOf, tables, apply } = atLevel4(t);
+  const { deploy, functions, requestOf, stateStore, apply } = atLevel4(t);
   const names = ['f', 'g'];
   for (const name of names) await deploy('', { config: { name } });
   const answers = await Promise.all(
     names.map((name) => functions.service.prepare(requestOf({ cpus: 2 }, { name }))),
   );
   const prepared = answers.map((each) => (each.ok ? each.value : assert.fail()));
-  const versions = () => names.map((name) => tables.versionsOf(name, 'default').length);
+  const versions = () => names.map((name) => stateStore.versionsOf(name, 'default').length);
   assert.deepEqual(versions(), [1, 1]);
   let writes = 0;
   await functions.service.commit(prepared, async (tasks) => {
@@ -147,5 +150,5 @@ test('prepared versions are invisible until one write commits them all', async (
     return succeed(tasks.map((task) => apply({ type: 'task-create', task, replacesStaged: true })));
   });
   for (const each of prepared) await each[Symbol.asyncDispose]();
-  assert.deepEqual([writes, versions(), tables.tasks().filter(({ staged }) => staged)], [1, [2, 2], []]);
+  assert.deepEqual([writes, versions(), stateStore.tasks().filter(({ staged }) => staged)], [1, [2, 2], []]);
 });

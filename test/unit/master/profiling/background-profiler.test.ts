@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { BackgroundProfiler } from '../../../../node/master/profiling/background-profiler.ts';
 import { nextToProfile } from '../../../../node/master/profiling/profiling-plan.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { offersOf } from '../../../../node/scheduler/capacity/offers.ts';
 import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -12,7 +12,7 @@ import { memberOf, noticeOf, peerId, resultOf } from '../../../builders/nouns.ts
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const [A, B] = [peerId('a'), peerId('b')];
 const PROFILE: Profile = {
@@ -23,16 +23,16 @@ const PROFILE: Profile = {
 
 /** A master's background profiler over real tables; runs of its benchmarks last until `work` ends them. */
 function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const lines: string[] = [];
   let sequence = 0;
   /** Node A can simulate, B can't. */
   const hear = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
     sequence += 1;
     const profilers = node === A ? ['cachegrind', 'wallclock'] : ['wallclock'];
-    board.hear(noticeOf(node, { sequence, profilers, ...changes }));
+    statusCache.hear(noticeOf(node, { sequence, profilers, ...changes }));
   };
   for (const id of [A, B]) {
     apply({ type: 'member-put', member: memberOf(id) });
@@ -40,16 +40,16 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   }
   apply({ type: 'profile-put', profile: PROFILE });
   let count = 0;
-  const watch = new RunWatch({ tables, clock });
+  const watch = new RunWatch({ stateStore, clock });
   const state = { isReachable: true };
   const create = (): BackgroundProfiler =>
     new BackgroundProfiler(
       { backgroundProfiling, timeLimitMs: 60_000 },
       {
-        tables,
-        board,
+        stateStore,
+        statusCache,
         clock,
-        domains: () => offersOf(board.fresh(60_000), [tables.lent]),
+        domains: () => offersOf(statusCache.fresh(60_000), [stateStore.lent]),
         shelf: { open: async () => null },
         runs: {
           measure: async ({ command, inputSize }, { pinnedTo, ...plan }) => {
@@ -58,14 +58,14 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
             const asked = spec(id, { command, inputSize, pinnedTo, ...plan, purpose: 'benchmark' });
             const at = assignment({ ...pinnedTo, ways: 1 });
             apply({ type: 'run-create', spec: asked, assignment: at });
-            return succeed(tables.run(id) as Run);
+            return succeed(stateStore.run(id) as Run);
           },
         },
         finished: (id, signal) => watch.finished(id, signal),
         cancel: async (runId) => {
           if (!state.isReachable) return fail({ code: 'NO_MASTER', message: '' });
           apply({ type: 'run-cancel', runId, atMs: 3_000 });
-          return succeed(tables.run(runId) as Run);
+          return succeed(stateStore.run(runId) as Run);
         },
         propose: async (command) => succeed(apply(command)),
         predictor: new CurveFitHost(),
@@ -82,7 +82,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
     if (assigned) apply(finish(id));
   };
   const benchmarks = (): readonly Run[] =>
-    [...tables.runs()].filter(({ spec: { purpose } }) => purpose === 'benchmark');
+    [...stateStore.runs()].filter(({ spec: { purpose } }) => purpose === 'benchmark');
   const pass = async (): Promise<void> => {
     clock.advance(15_000);
     for (const id of [A, B]) hear({}, id);
@@ -101,7 +101,21 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   };
   const sizes = (): readonly number[] => benchmarks().map((each) => each.spec.inputSize);
   const states = (): readonly string[] => benchmarks().map((each) => each.state);
-  return { tables, apply, board, hear, run, pass, work, sizes, states, lines, profiler, create, state };
+  return {
+    stateStore,
+    apply,
+    statusCache,
+    hear,
+    run,
+    pass,
+    work,
+    sizes,
+    states,
+    lines,
+    profiler,
+    create,
+    state,
+  };
 }
 
 describe('which size is worth a profile', () => {
@@ -154,13 +168,13 @@ describe('which size is worth a profile', () => {
 
 describe('a master with nothing else to do', () => {
   test('profiles a size that a run came with, and says so in a line', async () => {
-    const { run, pass, work, sizes, tables, lines } = setUp();
+    const { run, pass, work, sizes, stateStore, lines } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
     await work();
     assert.deepEqual(sizes(), [1000, 1000, 500, 500]);
     assert.deepEqual(
-      tables.profiles(TASK.id).map(({ inputSize }) => inputSize),
+      stateStore.profiles(TASK.id).map(({ inputSize }) => inputSize),
       [100, 1000, 500],
     );
     await pass();

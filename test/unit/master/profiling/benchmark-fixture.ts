@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { BenchmarkService } from '../../../../node/master/profiling/benchmark-service.ts';
 import type { BenchmarkRequest, ExecuteRequest } from '../../../../node/master/requests.ts';
 import type { MeasurePlan } from '../../../../node/master/runs/run-service.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import type { DomainOffer } from '../../../../node/scheduler/capacity/offers.ts';
 import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
@@ -19,7 +19,7 @@ import type {
 import type { Measure } from '../../../../protocols/schema/task.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 export const MIB = 1024 * 1024;
 export const DOMAIN: DomainOffer = {
@@ -57,7 +57,7 @@ export class Bench {
   readonly sizes: number[] = [];
   readonly cancelled: string[] = [];
   readonly clock = new FakeClock();
-  readonly state = tablesWithTask();
+  readonly state = stateWithTask();
   domains: readonly DomainOffer[] = [DOMAIN];
   carryOut: (measure: Measure | null, inputSize: number) => Ending | 'never' = () => ({});
   /** Knows nothing: where a measured point doesn't settle it, any number of ways may be too few. */
@@ -78,7 +78,7 @@ export class Bench {
       fullCacheSeconds: full,
     };
   };
-  readonly #board = new CapacityBoard({ clock: this.clock, logger: silentLogger });
+  readonly #statusCache = new NodeStatusCache({ clock: this.clock, logger: silentLogger });
   readonly #runs = new Map<string, { run: Run; ending: Ending | 'never' }>();
   readonly #service: BenchmarkService;
 
@@ -95,13 +95,13 @@ export class Bench {
         takesRuns: true,
         troubles: [],
       } as const;
-      this.#board.hear({ node, cpuModel: `CPU of ${node}`, ...base, ...load, profilers: names });
+      this.#statusCache.hear({ node, cpuModel: `CPU of ${node}`, ...base, ...load, profilers: names });
     }
     this.#service = new BenchmarkService(
       { timeLimitMs: 60_000 },
       {
-        tables: this.state.tables,
-        board: this.#board,
+        stateStore: this.state.stateStore,
+        statusCache: this.#statusCache,
         domains: () => this.domains,
         shelf: { open: async () => null },
         runs: { measure: async (request, plan) => this.#admit(request, plan) },
@@ -129,8 +129,8 @@ export class Bench {
   }
 
   lacks(node: string, interpreter: string): void {
-    const { notice } = this.#board.get(node) ?? assert.fail();
-    this.#board.hear({ ...notice, sequence: notice.sequence + 1, missingInterpreters: [interpreter] });
+    const { notice } = this.#statusCache.get(node) ?? assert.fail();
+    this.#statusCache.hear({ ...notice, sequence: notice.sequence + 1, missingInterpreters: [interpreter] });
   }
 
   get measured(): (number | null)[] {

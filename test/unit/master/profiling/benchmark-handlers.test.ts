@@ -57,7 +57,9 @@ async function fromEvent(bench: Bench, parameters: string) {
   const request = { taskId: 'handler', command: null, inputSize: null, profiler: 'cachegrind' } as const;
   const answer = await bench.benchmark({ ...request, parameters });
   if (!answer.ok) return answer.error.code;
-  return bench.state.tables.profiles('handler').map((each) => [each.profiler, each.inputSize, each.unsized]);
+  return bench.state.stateStore
+    .profiles('handler')
+    .map((each) => [each.profiler, each.inputSize, each.unsized]);
 }
 
 test('an event alone gives an unsized profile and its calibration, and no half size', async () => {

@@ -14,7 +14,7 @@ test('the pages that the program got by itself stand in the profile of that size
   });
   const answer = await bench.benchmark({ inputSize: 10 });
   assert.ok(answer.ok);
-  const profiles = bench.state.tables.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
+  const profiles = bench.state.stateStore.profiles(TASK.id).map(({ inputSize, pages }) => [inputSize, pages]);
   assert.deepEqual(new Map(profiles as [number, number][]).get(10), 300);
   assert.equal(new Map(profiles as [number, number][]).get(5), 150);
 });
@@ -38,7 +38,7 @@ describe('what a miss costs that was simulated', () => {
       [1, 16],
       'the real ones are reserved',
     );
-    const known = bench.state.tables.profiles(TASK.id).find(({ profiler }) => profiler === 'resctrl');
+    const known = bench.state.stateStore.profiles(TASK.id).find(({ profiler }) => profiler === 'resctrl');
     assert.deepEqual(known?.points, [
       { ways: 1, seconds: [4] },
       { ways: 16, seconds: [0.25] },
@@ -68,7 +68,7 @@ describe('what a miss costs that was simulated', () => {
     bench.carryOut = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
     assert.ok((await bench.benchmark(request)).ok);
     assert.deepEqual(
-      bench.state.tables.profiles(TASK.id).map(({ profiler }) => profiler),
+      bench.state.stateStore.profiles(TASK.id).map(({ profiler }) => profiler),
       ['cachegrind'],
     );
   });
@@ -81,7 +81,7 @@ describe('half the input size', () => {
     return bench;
   };
   const kept = ({ state }: Bench): string[] =>
-    state.tables.profiles(TASK.id).map(({ inputSize, profiler }) => `${inputSize} ${profiler}`);
+    state.stateStore.profiles(TASK.id).map(({ inputSize, profiler }) => `${inputSize} ${profiler}`);
 
   test('is measured by one more execution, and is a profile of its own', async () => {
     const bench = setUp();
@@ -90,7 +90,7 @@ describe('half the input size', () => {
     assert.deepEqual([answer.value.inputSize, answer.value.note], [701, null]);
     assert.deepEqual(bench.sizes, [701, 701, 350, 350]);
     assert.deepEqual(bench.measured, [null, 20, null, 20]);
-    const [asked, half] = bench.state.tables.profiles(TASK.id);
+    const [asked, half] = bench.state.stateStore.profiles(TASK.id);
     assert.deepEqual(asked, answer.value);
     assert.deepEqual(half, { ...answer.value, inputSize: 350 });
   });
@@ -178,7 +178,7 @@ describe('the memory bandwidth of a point', () => {
   const bandwidths = async (bench: Bench): Promise<unknown[]> => {
     const answer = await bench.benchmark();
     assert.ok(answer.ok, message(answer));
-    assert.deepEqual(bench.state.tables.profiles(TASK.id), [answer.value], 'as it is kept');
+    assert.deepEqual(bench.state.stateStore.profiles(TASK.id), [answer.value], 'as it is kept');
     return answer.value.points.map((point) => [point.ways, point.bandwidthBytesPerSecond]);
   };
 

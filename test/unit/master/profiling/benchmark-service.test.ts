@@ -58,7 +58,7 @@ describe('a benchmark', () => {
     );
     assert.ok(ways.includes(6) && ways.includes(7) && ways.length <= 8, String(ways));
     assert.ok(bench.plans.every((plan) => plan.ways === 1 && plan.pinnedTo?.node === 'a'));
-    assert.deepEqual(bench.state.tables.profiles(TASK.id), [answer.value]);
+    assert.deepEqual(bench.state.stateStore.profiles(TASK.id), [answer.value]);
   });
 
   test('takes one execution where that tells the whole curve', async () => {
@@ -211,7 +211,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     const answer = await bench.benchmark(changes);
     assert.equal(answer.ok ? 'ok' : answer.error.code, code, message(answer));
     assert.match(message(answer), sentence);
-    assert.deepEqual(bench.state.tables.profiles(TASK.id), []);
+    assert.deepEqual(bench.state.stateStore.profiles(TASK.id), []);
   };
 
   test('when the program fails by itself', async () => {
@@ -250,7 +250,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     assert.equal(answer.ok, false);
     assert.deepEqual(bench.cancelled, ['run3']);
     assert.equal(bench.plans.length, 3);
-    assert.deepEqual(bench.state.tables.profiles(TASK.id), []);
+    assert.deepEqual(bench.state.stateStore.profiles(TASK.id), []);
   });
 
   test('when there is no such task, or no node is heard', async () => {
@@ -265,7 +265,7 @@ test('profiles of one size by different profilers stand beside each other', asyn
   const bench = new Bench();
   for (const profiler of ['wallclock', 'cachegrind', 'wallclock'] as const)
     assert.ok((await bench.benchmark({ profiler })).ok);
-  const kept = bench.state.tables.profiles(TASK.id).map((profile) => profile.profiler);
+  const kept = bench.state.stateStore.profiles(TASK.id).map((profile) => profile.profiler);
   assert.deepEqual(kept.toSorted(), ['cachegrind', 'wallclock']);
 });
 

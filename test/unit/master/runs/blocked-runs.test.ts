@@ -2,27 +2,27 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BlockedRuns } from '../../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 /** The error of a run that misses its start deadline. */
 function errorOf(level: number, hasFailed: boolean): string {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   const options = { startByMs: 5000, retry: { times: 1, backoffMs: 60_000, timeouts: false, exits: null } };
   apply({ type: 'run-create', spec: spec('r', options), assignment: hasFailed ? assignment() : null });
   if (hasFailed)
     apply({ ...finish('r', 1, 1, { exitStatus: 75 }), state: 'failed', error: 'ValueError: no' });
   const blocked = new BlockedRuns({
-    tables,
+    stateStore,
     clock: { nowMs: () => 5000 },
     propose: async (command) => succeed(apply(command)),
     holds: () => null,
     onReady: () => {},
   });
-  blocked.take(tables.run('r') ?? assert.fail());
+  blocked.take(stateStore.run('r') ?? assert.fail());
   blocked.look();
-  assert.equal(tables.run('r')?.state, 'timed_out');
-  return tables.run('r')?.error ?? '';
+  assert.equal(stateStore.run('r')?.state, 'timed_out');
+  return stateStore.run('r')?.error ?? '';
 }
 
 test('a retry that misses the start deadline reports the attempt that ran', () => {

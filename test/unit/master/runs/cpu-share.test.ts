@@ -11,21 +11,21 @@ import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 const sized = (id: string, cpus: number) => withCpuShare(spec(id, { ways: 8, needs: { cpus } }), TASK, null);
 
 test('fractions fill the CPUs exactly, and a finished run frees only its fraction', async () => {
-  const { scheduler, tables, apply, clock } = setUp({ nodes: [notice(NODE_A, 16, 2)] });
+  const { scheduler, stateStore, apply, clock } = setUp({ nodes: [notice(NODE_A, 16, 2)] });
   await scheduler.admit(sized('large', 1.3));
   for (let n = 0; n < 9; n++) await scheduler.admit(sized(`r${n}`, 0.1));
-  assert.deepEqual([tables.placedCount, tables.queueLength], [8, 2]);
+  assert.deepEqual([stateStore.placedCount, stateStore.queueLength], [8, 2]);
   apply(finish('r0'));
   await clock.pass(1);
-  assert.deepEqual([tables.placedCount, tables.queueLength], [8, 1]);
+  assert.deepEqual([stateStore.placedCount, stateStore.queueLength], [8, 1]);
 });
 
 test('a whole CPU is not granted from a remainder, but a fraction is', async () => {
-  const { scheduler, tables, clock } = setUp({ nodes: [notice(NODE_A, 16, 1)] });
+  const { scheduler, stateStore, clock } = setUp({ nodes: [notice(NODE_A, 16, 1)] });
   for (const run of [sized('a', 0.5), spec('b', { createdAtMs: clock.nowMs() }), sized('c', 0.5)])
     await scheduler.admit(run);
   assert.deepEqual(
-    tables.activeRuns().map(({ state }) => state),
+    stateStore.activeRuns().map(({ state }) => state),
     ['assigned', 'queued', 'assigned'],
   );
 });

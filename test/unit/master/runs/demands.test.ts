@@ -12,16 +12,16 @@ const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({
 });
 
 test('only a reservation holds ways, and releasing it starts a waiting run', async () => {
-  const { scheduler, tables, clock } = setUp();
+  const { scheduler, stateStore, clock } = setUp();
   const placement = scheduler.demands.place(instance('i1')) ?? assert.fail();
   assert.deepEqual([placement, scheduler.freeWays()], [{ node: NODE_A, domain: 0, ways: 10 }, 16]);
   scheduler.demands.reserve(instance('i1'), placement, 'pending');
   await scheduler.admit(spec('r1', { ways: 10 }));
   clock.advance(0);
-  assert.deepEqual([tables.run('r1')?.state, scheduler.queueLength()], ['queued', 1]);
+  assert.deepEqual([stateStore.run('r1')?.state, scheduler.queueLength()], ['queued', 1]);
   scheduler.demands.unreserve('i1');
   clock.advance(0);
-  assert.equal(tables.run('r1')?.state, 'assigned');
+  assert.equal(stateStore.run('r1')?.state, 'assigned');
 });
 
 test('a committed demand leaves its ways to the tables, and still counts for its tenant and the plugins', () => {
@@ -44,20 +44,25 @@ test('a committed demand leaves its ways to the tables, and still counts for its
 });
 
 test('waiting runs come before a demand', async () => {
-  const { scheduler, tables, apply } = setUp();
+  const { scheduler, stateStore, apply } = setUp();
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 10 }));
   apply(finish('r1'));
   scheduler.demands.placeRuns();
-  assert.deepEqual([scheduler.demands.place(instance('i1')), tables.run('r2')?.state], [null, 'assigned']);
+  assert.deepEqual(
+    [scheduler.demands.place(instance('i1')), stateStore.run('r2')?.state],
+    [null, 'assigned'],
+  );
 });
 
 test('feasibility and moves ignore capacity but not labels or size', async () => {
-  const { scheduler, tables } = setUp({ nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }] });
+  const { scheduler, stateStore } = setUp({
+    nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
+  });
   const { demands } = scheduler;
   await scheduler.admit(spec('r1', { ways: 16, requires: ['gpu'] }));
   const picky = instance('i1', { requires: ['gpu'] });
   assert.deepEqual([demands.place(picky), demands.feasible(picky)?.node], [null, NODE_B]);
   assert.equal(demands.feasible(picky, new Set([NODE_B])), null);
   assert.equal(demands.feasible(instance('i2', { needs: { cpus: 5 } })), null);
-  assert.equal(scheduler.mayMove(tables.run('r1') ?? assert.fail(), NODE_B), false);
+  assert.equal(scheduler.mayMove(stateStore.run('r1') ?? assert.fail(), NODE_B), false);
 });

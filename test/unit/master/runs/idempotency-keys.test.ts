@@ -2,30 +2,30 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { storedKey } from '../../../../node/master/runs/idempotency-keys.ts';
-import { spec, tablesWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask } from '../../state/fixtures.ts';
 
 const DEFAULT = { namespace: null, owns: (tenant: string) => tenant === 'default' };
 
 test('keys keep the format of stored runs', () => {
-  const { tables } = tablesWithTask();
-  assert.equal(storedKey(tables, 'k', DEFAULT), 'k');
+  const { stateStore } = stateWithTask();
+  assert.equal(storedKey(stateStore, 'k', DEFAULT), 'k');
   assert.equal(
-    storedKey(tables, 'k', { namespace: 'red', owns: () => true }),
+    storedKey(stateStore, 'k', { namespace: 'red', owns: () => true }),
     createHash('sha256').update('red\nk').digest('hex'),
   );
 });
 
 test("a key held by another tenant's run gets a fallback that outlives that run", () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({
     type: 'run-create',
     spec: spec('theirs', { tenant: 'red', idempotencyKey: 'k' }),
     assignment: null,
   });
-  const idempotencyKey = storedKey(tables, 'k', DEFAULT);
+  const idempotencyKey = storedKey(stateStore, 'k', DEFAULT);
   assert.ok(apply({ type: 'run-create', spec: spec('ours', { idempotencyKey }), assignment: null }).ok);
   apply({ type: 'run-cancel', runId: 'theirs', atMs: 1 });
   apply({ type: 'runs-forget', endedBeforeMs: 2, keep: 0 });
-  assert.equal(tables.runWithKey('k'), undefined);
-  assert.equal(storedKey(tables, 'k', DEFAULT), idempotencyKey);
+  assert.equal(stateStore.runWithKey('k'), undefined);
+  assert.equal(storedKey(stateStore, 'k', DEFAULT), idempotencyKey);
 });

@@ -18,7 +18,7 @@ const node = (id = NODE_A, changes: Partial<CapacityNotice> = {}): CapacityNotic
 
 function cluster(nodes = [node()], level = SUPPORTED_LEVEL) {
   const world = setUp({ nodes, queueLimit: 1000 });
-  const { apply, scheduler, clock, tables } = world;
+  const { apply, scheduler, clock, stateStore } = world;
   apply({ type: 'feature-level', level, members: nodes.map((each) => each.node) });
   apply({ type: 'task-create', task: handlerTask('f') });
   clock.every(1000, world.hearAll);
@@ -32,7 +32,7 @@ function cluster(nodes = [node()], level = SUPPORTED_LEVEL) {
     scheduler.measured.report(from, [{ ...base, ...use }]);
     await clock.pass(1000);
   };
-  const placed = () => tables.activeRuns().flatMap(({ assignment }) => assignment ?? []);
+  const placed = () => stateStore.activeRuns().flatMap(({ assignment }) => assignment ?? []);
   return { ...world, submit, report, placed };
 }
 
@@ -98,13 +98,13 @@ test('plain programs, explicit CPUs, files, guarantees and older clusters keep t
 });
 
 test('measured memory limits the runs, but never to fewer than the CPUs or at the cost of other runs', async () => {
-  const { submit, report, placed, tables } = cluster();
+  const { submit, report, placed, stateStore } = cluster();
   await report({ memoryBytes: 500 * MIB });
   await submit(20);
   assert.equal(placed().length, 6);
   await submit(1, { taskId: TASK.id });
   await report({ memoryBytes: 500 * MIB });
-  assert.equal(tables.run('r21')?.state, 'assigned');
+  assert.equal(stateStore.run('r21')?.state, 'assigned');
   const full = cluster([node(NODE_A, { freeMemoryBytes: 0 })]);
   await full.report({});
   await full.submit(20);

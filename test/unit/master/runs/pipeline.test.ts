@@ -20,7 +20,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
         : null,
     nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }],
   });
-  const { apply, scheduler, tables, clock } = rig;
+  const { apply, scheduler, stateStore, clock } = rig;
   apply({ type: 'feature-level', level, members: [NODE_A] });
   apply({ type: 'task-create', task: handlerTask('echo') });
   const specOf = (id: string, changes: Partial<RunSpec> = {}) =>
@@ -35,7 +35,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
     }
   };
   const placed = () =>
-    tables
+    stateStore
       .activeRuns()
       .filter(isPlaced)
       .map((run) => run.spec.id)
@@ -48,11 +48,11 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
 }
 
 test('short runs take free CPUs first, then share their reservations', async () => {
-  const { submit, end, placed, scheduler, dispatched, tables } = await warmedUp({ cpus: 2 });
+  const { submit, end, placed, scheduler, dispatched, stateStore } = await warmedUp({ cpus: 2 });
   const free = () => scheduler.domains().flatMap(({ freeCpus, freeWays }) => [freeCpus, freeWays]);
   await submit('abcdefg');
   assert.deepEqual([placed(), dispatched().length, free()], ['abcdef', 7, [0, 8]]);
-  assert.notEqual(tables.run('a')?.assignment?.lane, tables.run('b')?.assignment?.lane);
+  assert.notEqual(stateStore.run('a')?.assignment?.lane, stateStore.run('b')?.assignment?.lane);
   await end('a');
   assert.deepEqual([placed(), free(), scheduler.has('default').running], ['bcdefg', [0, 8], 2]);
   await end('bcdefg');
@@ -125,19 +125,22 @@ test('a stalled lane and a drained node get no more runs', async () => {
 });
 
 test('a run that the worker returns is queued again without using up an attempt', async () => {
-  const { submit, end, answers, tables, clock } = await warmedUp();
+  const { submit, end, answers, stateStore, clock } = await warmedUp();
   await submit('a');
   answers.set(NODE_A, () => ({ type: 'refused', code: 'LANE_BUSY', message: 'busy' }));
   await submit('b');
   await clock.pass(1);
   answers.clear();
-  assert.deepEqual([tables.run('b')?.state, tables.run('b')?.excused], ['queued', 1]);
+  assert.deepEqual([stateStore.run('b')?.state, stateStore.run('b')?.excused], ['queued', 1]);
   await end('a');
-  assert.deepEqual([tables.run('b')?.state, tables.run('b')?.assignment?.lane], ['assigned', undefined]);
+  assert.deepEqual(
+    [stateStore.run('b')?.state, stateStore.run('b')?.assignment?.lane],
+    ['assigned', undefined],
+  );
 });
 
 test('tenants share lanes by weight, and are not charged for waiting in them', async () => {
-  const { submit, end, tables, clock, apply, addTenant, hearAll } = await warmedUp();
+  const { submit, end, stateStore, clock, apply, addTenant, hearAll } = await warmedUp();
   for (const [tenant, weight] of [
     ['heavy', 3],
     ['light', 1],
@@ -152,16 +155,16 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   for (let n = 0; n < 100; n++) {
     await clock.pass(30);
     hearAll();
-    await end([tables.activeRuns().find(isPlaced)?.spec.id ?? '']);
+    await end([stateStore.activeRuns().find(isPlaced)?.spec.id ?? '']);
   }
-  const { runs, wayMs } = tables.tenants.account('heavy') ?? assert.fail();
+  const { runs, wayMs } = stateStore.tenants.account('heavy') ?? assert.fail();
   assert.ok(runs >= 70 && runs <= 80, `${runs} of 100 runs`);
   // Each turn takes 30 ms, and 1 ms more in `end`.
   assert.equal(Math.round(wayMs / runs / 4), 31);
 });
 
 test('a run that joins a lane has a placement reason and the choice for that cache', async () => {
-  const { submit, tables } = await warmedUp();
+  const { submit, stateStore } = await warmedUp();
   const choice = {
     needed: 4,
     ways: 4,
@@ -172,7 +175,7 @@ test('a run that joins a lane has a placement reason and the choice for that cac
     modelVersion: null,
   };
   await submit('ab', { choice, yields: true, inputSize: PROFILED_SIZE });
-  const [first, joined] = [tables.run('a'), tables.run('b')];
+  const [first, joined] = [stateStore.run('a'), stateStore.run('b')];
   assert.ok(first && joined);
   assert.equal(joined.assignment?.choice?.needed, 2);
   assert.doesNotMatch(nodeReason(first) ?? '', /lane/);

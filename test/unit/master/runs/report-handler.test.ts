@@ -12,7 +12,7 @@ import type { RunResult } from '../../../../protocols/schema/run.ts';
 import { dispatchOf, peerId, resultOf } from '../../../builders/nouns.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { spec, tablesWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask } from '../../state/fixtures.ts';
 
 const [WORKER, LIAR] = ['worker', 'liar'].map(peerId) as [string, string];
 const { runId, attempt, term } = dispatchOf();
@@ -27,12 +27,12 @@ const loud = (byte: number, fence = FENCE): AttemptReport => ({
 
 /** A desk of one run that is placed on WORKER. `replicate` may be made to wait, or to fail. */
 function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = false) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const proposed: string[] = [];
   const ingested: string[] = [];
   const desk = new ReportHandler({
     outputs: { take: async () => succeed(null) },
-    tables,
+    stateStore,
     propose: async (command: Command) => {
       proposed.push(command.type);
       return succeed(apply(command));
@@ -54,11 +54,11 @@ function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = f
   });
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   apply({ type: 'run-create', spec: spec(runId), assignment });
-  return { desk, tables, apply, proposed, ingested };
+  return { desk, stateStore, apply, proposed, ingested };
 }
 
 test('the success of a second attempt is that of the run; its failure is its own', async () => {
-  const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+  const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   for (const [id, state] of [
     ['lucky', 'succeeded'],
@@ -70,9 +70,12 @@ test('the success of a second attempt is that of the run; its failure is its own
     apply({ type: 'run-create', spec: rival, assignment });
     const told = await desk.report(WORKER, { ...REPORT, runId: rival.id, state });
     assert.equal(told.type, 'ok');
-    assert.equal(tables.run(rival.id)?.state, state);
+    assert.equal(stateStore.run(rival.id)?.state, state);
   }
-  assert.deepEqual([tables.run('lucky')?.state, tables.run('unlucky')?.state], ['succeeded', 'assigned']);
+  assert.deepEqual(
+    [stateStore.run('lucky')?.state, stateStore.run('unlucky')?.state],
+    ['succeeded', 'assigned'],
+  );
   assert.equal((await desk.report(LIAR, { ...REPORT, runId: 'lucky' })).type, 'refused');
 });
 
@@ -90,10 +93,10 @@ test('what would not apply is neither stored nor proposed', async () => {
 });
 
 test('what a run had done until it was cancelled is kept, once, and changes nothing else', async () => {
-  const { desk, tables, apply, proposed } = deskWith(async () => succeed(undefined), true);
+  const { desk, stateStore, apply, proposed } = deskWith(async () => succeed(undefined), true);
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   apply({ type: 'run-cancel', runId, atMs: 3 });
-  const cancelled = tables.run(runId);
+  const cancelled = stateStore.run(runId);
   assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
   assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'refused');
   assert.equal((await desk.report(LIAR, loud(1))).type, 'refused');
@@ -105,7 +108,7 @@ test('what a run had done until it was cancelled is kept, once, and changes noth
   const report = { ...loud(1), state: 'cancelled', elsewhere: true } as const;
   assert.equal((await desk.report(WORKER, report)).type, 'ok');
   assert.equal((await desk.report(WORKER, report)).type, 'refused');
-  const run = tables.run(runId);
+  const run = stateStore.run(runId);
   assert.equal(run?.result?.stdout.kind, 'blob');
   const { result, startedAtMs } = run ?? assert.fail();
   assert.deepEqual(run, { ...cancelled, result, startedAtMs });
@@ -115,9 +118,9 @@ test('what a run had done until it was cancelled is kept, once, and changes noth
 test('what a node could not start goes to another, if there is one, and that attempt does not count', async () => {
   const report = { ...REPORT, state: 'failed', error: 'no python3', elsewhere: true } as const;
   for (const mayMove of [true, false]) {
-    const { desk, tables, proposed } = deskWith(async () => succeed(undefined), mayMove);
+    const { desk, stateStore, proposed } = deskWith(async () => succeed(undefined), mayMove);
     assert.equal((await desk.report(WORKER, report)).type, 'ok');
-    const run = tables.run(runId);
+    const run = stateStore.run(runId);
     assert.deepEqual(proposed, [mayMove ? 'run-requeue' : 'run-finish']);
     assert.equal(run?.error, 'no python3');
     const expected = mayMove ? ['queued', 1, [WORKER]] : ['failed', undefined, undefined];
@@ -126,15 +129,15 @@ test('what a node could not start goes to another, if there is one, and that att
 });
 
 test('the times of a run are in order, whatever its node and its masters take for the time', async () => {
-  const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+  const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   const createdAtMs = new FakeClock().nowMs() + 60_000;
   apply({ type: 'run-create', spec: spec('later', { createdAtMs }), assignment });
   const fence = { ...FENCE, runId: 'later' };
   assert.equal((await desk.started(WORKER, fence)).type, 'ok');
-  assert.equal(tables.run('later')?.startedAtMs, createdAtMs);
+  assert.equal(stateStore.run('later')?.startedAtMs, createdAtMs);
   assert.equal((await desk.report(WORKER, loud(1, fence))).type, 'ok');
-  const run = tables.run('later');
+  const run = stateStore.run('later');
   const times = [run?.startedAtMs, run?.result?.startedAtMs, run?.finishedAtMs];
   assert.deepEqual(times, [createdAtMs, createdAtMs, createdAtMs]);
 });
@@ -142,14 +145,14 @@ test('the times of a run are in order, whatever its node and its masters take fo
 test('the clock of a node moves the moments of its runs, and no duration', async () => {
   const now = new FakeClock().nowMs();
   const told = async (result: Partial<RunResult>) => {
-    const { desk, tables, apply } = deskWith(async () => succeed(undefined));
+    const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
     const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: now - 100 };
     apply({ type: 'run-create', spec: spec('timed', { createdAtMs: now - 200 }), assignment });
     const report = loud(1, { ...FENCE, runId: 'timed' });
     const { stdout, stderr } = report.result ?? assert.fail();
     const whole = { ...resultOf({ executionTimeNs: 50e6, ...result }), stdout, stderr };
     assert.equal((await desk.report(WORKER, { ...report, result: whole })).type, 'ok');
-    const run = tables.run('timed');
+    const run = stateStore.run('timed');
     assert.deepEqual([run?.startedAtMs, run?.finishedAtMs], [run?.result?.startedAtMs, now]);
     return [run?.result?.preparedAtMs, run?.result?.startedAtMs].map((atMs) => (atMs ?? Number.NaN) - now);
   };
@@ -166,10 +169,10 @@ test('the clock of a node moves the moments of its runs, and no duration', async
 });
 
 test('what its node gives back is queued again and does not count; nobody else can give it back', async () => {
-  const { desk, tables } = deskWith(async () => succeed(undefined));
+  const { desk, stateStore } = deskWith(async () => succeed(undefined));
   assert.equal((await desk.givenBack(LIAR, FENCE)).type, 'refused');
   assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'ok');
-  const run = tables.run(runId);
+  const run = stateStore.run(runId);
   assert.deepEqual([run?.state, run?.attempts, run?.excused], ['queued', 1, 1]);
 });
 
@@ -205,7 +208,7 @@ test('while nothing can be replicated, a worker may repeat its report, and not s
 });
 
 test('of an attempt only the node that carries it out may tell', async () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const proposed: string[] = [];
   const propose = async (command: Command) => {
     proposed.push(command.type);
@@ -213,7 +216,7 @@ test('of an attempt only the node that carries it out may tell', async () => {
   };
   const desk = new ReportHandler({
     outputs: { take: async () => succeed(null) },
-    tables,
+    stateStore,
     propose,
     shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
     replicate: async () => succeed(undefined),
@@ -232,17 +235,20 @@ test('of an attempt only the node that carries it out may tell', async () => {
     ];
     for (const answer of answers) assert.ok(answer.type === 'refused' && answer.code === 'STALE');
   }
-  assert.deepEqual([proposed, tables.run(runId)?.state], [[], 'assigned']);
+  assert.deepEqual([proposed, stateStore.run(runId)?.state], [[], 'assigned']);
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   assert.equal((await desk.report(WORKER, REPORT)).type, 'ok');
-  assert.equal(tables.run(runId)?.state, 'succeeded');
+  assert.equal(stateStore.run(runId)?.state, 'succeeded');
 });
 
 test('how many neighbours a run had is kept', async () => {
-  const { desk, tables } = deskWith(async () => succeed(undefined));
+  const { desk, stateStore } = deskWith(async () => succeed(undefined));
   await desk.report(WORKER, {
     ...loud(1),
     result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
   });
-  assert.deepEqual([tables.run(runId)?.state, tables.run(runId)?.result?.neighbours], ['succeeded', 1.5]);
+  assert.deepEqual(
+    [stateStore.run(runId)?.state, stateStore.run(runId)?.result?.neighbours],
+    ['succeeded', 1.5],
+  );
 });

@@ -4,14 +4,14 @@ import { Retention, type RetentionOptions } from '../../../../node/master/runs/r
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 function setUp(options: RetentionOptions) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const proposed: Command[] = [];
   const retention = new Retention(options, {
-    tables,
+    stateStore,
     clock,
     propose: async (command) => {
       proposed.push(command);
@@ -23,7 +23,7 @@ function setUp(options: RetentionOptions) {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
     apply({ ...finish(id), atMs: clock.nowMs() });
   };
-  const kept = () => [...tables.runs()].map((run) => run.spec.id).join('');
+  const kept = () => [...stateStore.runs()].map((run) => run.spec.id).join('');
   return { retention, apply, clock, proposed, end, kept };
 }
 

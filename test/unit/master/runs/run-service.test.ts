@@ -12,12 +12,12 @@ import { aliasOf, profileOf } from '../../../builders/nouns.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const KEY = new Uint8Array(32);
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   const sealing: string[] = [];
   let ids = 0;
@@ -25,22 +25,22 @@ function setUp() {
   const service = new RunService(
     { timeLimitMs: 60_000 },
     {
-      tables,
-      ...memoryArchive(tables),
-      board: { get: () => undefined },
+      stateStore,
+      ...memoryArchive(stateStore),
+      statusCache: { get: () => undefined },
       scheduler: {
         admit: async (spec) => {
           // As long as a majority's disks take.
           await settled();
           const result = apply({ type: 'run-create', spec, assignment: null });
-          const run = tables.run(result.runId ?? spec.id);
+          const run = stateStore.run(result.runId ?? spec.id);
           assert.ok(run);
           return succeed(run);
         },
       },
       planner: new WayPlanner({
         self: 'node-a',
-        tables,
+        stateStore,
         scheduler: { domains: () => [] },
         predictor: new CurveFitPredictor(),
         clock: new FakeClock(),

@@ -3,14 +3,14 @@ import { test } from 'node:test';
 import { RunTraces } from '../../../../node/master/runs/run-traces.ts';
 import type { Span } from '../../../../node/tracing/tracing.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 test('a run and its second attempt are told once each, whichever of the two ended first', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const spans: Span[] = [];
   const place = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
   const tracing = { within: () => place, ofRun: () => place, tell: (span: Span) => void spans.push(span) };
-  const traces = new RunTraces({ tables, tracing, clock: new FakeClock() });
+  const traces = new RunTraces({ stateStore, tracing, clock: new FakeClock() });
   traces.start();
   const told = (...ends: readonly Parameters<typeof apply>[0][]) => {
     apply({ type: 'run-create', spec: spec('r', { race: true }), assignment: assignment() });

@@ -60,7 +60,7 @@ const VM = server(NODE_A, 2, [{}], { enforcement: 'unenforced' });
 
 function cluster(...nodes: CapacityNotice[]) {
   const fixture = setUp({ nodes, expected, queueLimit: 100 });
-  const { tables, scheduler, apply } = fixture;
+  const { stateStore, scheduler, apply } = fixture;
   assert.ok(
     apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: nodes.map(({ node }) => node) }).ok,
   );
@@ -78,7 +78,7 @@ function cluster(...nodes: CapacityNotice[]) {
   };
   const orders = () =>
     fixture.calls.flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch] : []));
-  return { ...fixture, admit, end, orders, running: () => tables.activeRuns().filter(isPlaced) };
+  return { ...fixture, admit, end, orders, running: () => stateStore.activeRuns().filter(isPlaced) };
 }
 
 describe('best-effort runs', () => {
@@ -216,7 +216,7 @@ describe('guaranteed runs', () => {
 });
 
 test('a starving guarantee holds back later guarantees, but no best-effort run', async () => {
-  const { admit, end, tables, clock } = cluster(server(NODE_A, 4, [{}]));
+  const { admit, end, stateStore, clock } = cluster(server(NODE_A, 4, [{}]));
   await admit(guaranteed(12));
   await admit({ ...guaranteed(12), createdAtMs: clock.nowMs() - 60_000 });
   await clock.pass(500);
@@ -225,5 +225,5 @@ test('a starving guarantee holds back later guarantees, but no best-effort run',
     ['queued', 'assigned'],
   );
   end('r0');
-  assert.equal(tables.run('r1')?.state, 'assigned');
+  assert.equal(stateStore.run('r1')?.state, 'assigned');
 });

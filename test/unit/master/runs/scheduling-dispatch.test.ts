@@ -20,8 +20,8 @@ test('a node is told what more ways than a run has would bring it', async () => 
 describe('a node that could not start a run', () => {
   const [A, B, C] = [notice(NODE_A), notice(NODE_B), notice(peerId('node-c'))];
   /** Its node says that it can't be started there; returns where it is then, null: it may go nowhere else. */
-  const fails = async ({ tables, apply, scheduler }: ReturnType<typeof setUp>, id: string) => {
-    const run = tables.run(id);
+  const fails = async ({ stateStore, apply, scheduler }: ReturnType<typeof setUp>, id: string) => {
+    const run = stateStore.run(id);
     assert.ok(run?.assignment);
     if (!scheduler.mayMove(run, run.assignment.node)) return null;
     const { attempt } = run.assignment;
@@ -29,30 +29,30 @@ describe('a node that could not start a run', () => {
     apply({ type: 'run-requeue', runId: id, attempt, atMs: 1, ...why });
     scheduler.pump();
     await settled();
-    return tables.run(id)?.assignment?.node;
+    return stateStore.run(id)?.assignment?.node;
   };
 
   test('is left out by it, and by the next runs of that program for five minutes', async () => {
     const bench = setUp({ nodes: [A, B] });
-    const { scheduler, tables, clock, hearAll } = bench;
+    const { scheduler, stateStore, clock, hearAll } = bench;
     await scheduler.admit(spec('r1'));
-    const first = tables.run('r1')?.assignment?.node;
+    const first = stateStore.run('r1')?.assignment?.node;
     const second = await fails(bench, 'r1');
     assert.notEqual(second, first);
     const placed = async (id: string, command = 'python3') => {
       await scheduler.admit(spec(id, { command, ways: 1 }));
-      return tables.run(id)?.assignment?.node;
+      return stateStore.run(id)?.assignment?.node;
     };
     assert.equal(await placed('r2', 'python3 -O'), second);
     assert.equal(await placed('r3'), second);
     // More than the other has room for waits, and lets runs of other programs pass.
     for (const id of ['r4', 'r5']) await placed(id);
-    assert.equal(tables.run('r5')?.state, 'queued');
+    assert.equal(stateStore.run('r5')?.state, 'queued');
     assert.equal(await placed('r6', 'node'), first);
     clock.advance(300_000);
     hearAll();
     scheduler.pump();
-    assert.equal(tables.run('r5')?.assignment?.node, first);
+    assert.equal(stateStore.run('r5')?.assignment?.node, first);
   });
 
   test('is named once the program has run elsewhere', async () => {
@@ -70,7 +70,11 @@ describe('a node that could not start a run', () => {
     assert.equal(await fails(alone, 'r1'), null);
     const four = setUp({ nodes: [A, B, C, notice(peerId('node-d'))] });
     await four.scheduler.admit(spec('r1'));
-    const tried = [four.tables.run('r1')?.assignment?.node, await fails(four, 'r1'), await fails(four, 'r1')];
+    const tried = [
+      four.stateStore.run('r1')?.assignment?.node,
+      await fails(four, 'r1'),
+      await fails(four, 'r1'),
+    ];
     assert.equal(new Set(tried).size, 3);
     assert.equal(await fails(four, 'r1'), null);
   });
@@ -163,14 +167,17 @@ describe('the secrets of a run', () => {
 
   test('are waited for when this master has not the key yet, and the run is not given up', async () => {
     let hasKey = false;
-    const { scheduler, handed, reconciler, tables, clock, answers } = withSecrets((owner, sealed) =>
+    const { scheduler, handed, reconciler, stateStore, clock, answers } = withSecrets((owner, sealed) =>
       hasKey ? opener(owner, sealed) : fail({ code: 'NO_KEY', message: 'not yet' }),
     );
     answers.set(NODE_A, ({ type }) => (type === 'held' ? { type, attempts: [] } : { type: 'ok' }));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     reconciler.start();
     await clock.pass(10_000);
-    assert.deepEqual([handed(), tables.run('r')?.state, tables.run('r')?.attempts], [[], 'assigned', 1]);
+    assert.deepEqual(
+      [handed(), stateStore.run('r')?.state, stateStore.run('r')?.attempts],
+      [[], 'assigned', 1],
+    );
     hasKey = true;
     await clock.pass(1_500);
     assert.equal(handed().length, 1);
@@ -179,11 +186,11 @@ describe('the secrets of a run', () => {
 
   test('that are damaged end the run, with a sentence', async () => {
     const damaged = { code: 'DAMAGED', message: 'the secret A is damaged: hand it in again' } as const;
-    const { scheduler, tables, clock, handed } = withSecrets(() => fail(damaged));
+    const { scheduler, stateStore, clock, handed } = withSecrets(() => fail(damaged));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     await clock.pass(5_000);
-    assert.deepEqual([tables.run('r')?.state, handed()], ['lost', []]);
-    assert.match(tables.run('r')?.error ?? '', /the secret A is damaged/);
+    assert.deepEqual([stateStore.run('r')?.state, handed()], ['lost', []]);
+    assert.match(stateStore.run('r')?.error ?? '', /the secret A is damaged/);
   });
 
   test('sealed under a key that was just replaced are refused with a request to ask again', async () => {
@@ -196,7 +203,7 @@ describe('the secrets of a run', () => {
 
 describe('dispatch', () => {
   test('a node that refuses loses the run to another one', async () => {
-    const { scheduler, tables, answers, clock, dispatched } = setUp({
+    const { scheduler, stateStore, answers, clock, dispatched } = setUp({
       nodes: [notice(NODE_A), notice(NODE_B)],
     });
     let refusals = 0;
@@ -212,7 +219,7 @@ describe('dispatch', () => {
     clock.advance(1);
     await settled();
     assert.deepEqual(dispatched().sort(), [`r@${NODE_A}`, `r@${NODE_B}`]);
-    assert.equal(tables.run('r')?.assignment?.attempt, 2);
+    assert.equal(stateStore.run('r')?.assignment?.attempt, 2);
   });
 
   test('a worker is told of a run that gains nothing from cache', async () => {
@@ -238,10 +245,10 @@ describe('dispatch', () => {
 });
 
 test('a node that has less room than it says costs a run none of its attempts', async () => {
-  const { scheduler, tables, answers } = setUp();
+  const { scheduler, stateStore, answers } = setUp();
   answers.set(NODE_A, () => ({ type: 'refused', code: 'FULL', message: 'it can lend 2 ways at most' }));
   await scheduler.admit(spec('r1'));
   await settled();
-  const { state, attempts, excused } = tables.run('r1') ?? assert.fail();
+  const { state, attempts, excused } = stateStore.run('r1') ?? assert.fail();
   assert.deepEqual([state, attempts, excused], ['queued', 1, 1]);
 });

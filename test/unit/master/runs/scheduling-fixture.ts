@@ -7,7 +7,7 @@ import {
   SchedulingLoop,
   type SchedulingLoopDependencies,
 } from '../../../../node/master/runs/scheduling-loop.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../../node/mesh/types.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
@@ -16,7 +16,7 @@ import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts
 import { emptyVault } from '../../../support/empty-vault.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../state/fixtures.ts';
 
 export const [NODE_A, NODE_B] = [peerId('node-a'), peerId('node-b')];
 
@@ -34,12 +34,12 @@ export function setUp(
     readonly expected?: SchedulingLoopDependencies['expected'];
   } = {},
 ) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const nodes = options.nodes ?? [notice(NODE_A)];
   for (const node of nodes) {
-    board.hear(node);
+    statusCache.hear(node);
     const member = memberOf(node.node);
     apply({ type: 'member-put', member });
   }
@@ -56,8 +56,8 @@ export function setUp(
     return succeed(apply(command));
   };
   const dispatcher = new Dispatcher({
-    tables,
-    board,
+    stateStore,
+    statusCache,
     propose,
     call,
     vault: { ...emptyVault, ...(options.open && { open: options.open }) },
@@ -75,8 +75,8 @@ export function setUp(
       ...{
         self: NODE_A,
         consensus: { status: () => emptyStatus(NODE_A) },
-        tables,
-        board,
+        stateStore,
+        statusCache,
         dispatcher,
         propose,
       },
@@ -85,7 +85,7 @@ export function setUp(
     },
   );
   const reconciler = new Reconciler({
-    ...{ tables, board, dispatcher, call },
+    ...{ stateStore, statusCache, dispatcher, call },
     ...{ term: () => 1, clock, logger: silentLogger },
   });
   const dispatched = (): string[] =>
@@ -94,10 +94,22 @@ export function setUp(
     );
   const hearAll = (): void => {
     for (const [i, node] of nodes.entries())
-      board.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
+      statusCache.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
   };
   scheduler.start();
-  return { log, tables, apply, board, clock, answers, calls, scheduler, reconciler, dispatched, hearAll };
+  return {
+    log,
+    stateStore,
+    apply,
+    statusCache,
+    clock,
+    answers,
+    calls,
+    scheduler,
+    reconciler,
+    dispatched,
+    hearAll,
+  };
 }
 
 /** Makes its domain the best fit for whatever comes. */

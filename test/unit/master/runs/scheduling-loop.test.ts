@@ -5,7 +5,7 @@ import { finish, spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test('a drained node gets no runs, and what a stopping one refuses does not count', async () => {
-  const { scheduler, tables, apply, answers, dispatched } = setUp({
+  const { scheduler, stateStore, apply, answers, dispatched } = setUp({
     nodes: [notice(NODE_A), notice(NODE_B)],
   });
   const drain = (id: string, drained: boolean) => apply({ type: 'member-drain', id, drained, atMs: 1 });
@@ -13,18 +13,18 @@ test('a drained node gets no runs, and what a stopping one refuses does not coun
   await scheduler.admit(spec('r1'));
   drain(NODE_B, true);
   await scheduler.admit(spec('r2'));
-  assert.deepEqual([dispatched(), tables.run('r2')?.state], [[`r1@${NODE_B}`], 'queued']);
+  assert.deepEqual([dispatched(), stateStore.run('r2')?.state], [[`r1@${NODE_B}`], 'queued']);
   answers.set(NODE_A, () => ({ type: 'refused', code: 'STOPPING', message: 'this node is stopping' }));
   drain(NODE_A, false);
   scheduler.pump();
   await settled();
-  assert.deepEqual([tables.run('r2')?.attempts, tables.run('r2')?.excused], [1, 1]);
+  assert.deepEqual([stateStore.run('r2')?.attempts, stateStore.run('r2')?.excused], [1, 1]);
 });
 
 test('a run for which there are too few ways starts beside those that yield theirs, and its node is told so', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i));
   const expected = () => ({ believed: { slowdown, quantiles: [] } });
-  const { scheduler, tables, clock, calls, apply } = setUp({
+  const { scheduler, stateStore, clock, calls, apply } = setUp({
     nodes: [notice(NODE_A)],
     expected,
   });
@@ -32,7 +32,7 @@ test('a run for which there are too few ways starts beside those that yield thei
   for (const id of ['r1', 'r2', 'r3']) await scheduler.admit(spec(id, yields));
   clock.advance(0);
   await settled();
-  const waysOf = () => ['r1', 'r2', 'r3', 'r4'].map((id) => tables.run(id)?.assignment?.ways);
+  const waysOf = () => ['r1', 'r2', 'r3', 'r4'].map((id) => stateStore.run(id)?.assignment?.ways);
   assert.deepEqual(waysOf(), [8, 8, 5, undefined]);
   const dispatches = calls.flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch] : []));
   assert.deepEqual(dispatches.at(-1)?.yields, { wanted: 8, waiting: 0 });
@@ -44,11 +44,11 @@ test('a run for which there are too few ways starts beside those that yield thei
   await scheduler.admit(spec('r5', yields));
   clock.advance(0);
   await settled();
-  assert.equal(tables.run('r5')?.state, 'queued', 'there is no CPU left');
+  assert.equal(stateStore.run('r5')?.state, 'queued', 'there is no CPU left');
   apply(finish('r1'));
   clock.advance(0);
   await settled();
-  assert.equal(tables.run('r5')?.state, 'assigned');
+  assert.equal(stateStore.run('r5')?.state, 'assigned');
 });
 
 describe('admission', () => {
@@ -61,34 +61,34 @@ describe('admission', () => {
   });
 
   test('requests in flight together never get the same ways', async () => {
-    const { scheduler, tables } = setUp();
+    const { scheduler, stateStore } = setUp();
     await Promise.all(['a', 'b', 'c'].map((id) => scheduler.admit(spec(id, { ways: 8 }))));
     assert.deepEqual(
-      ['a', 'b', 'c'].map((id) => tables.run(id)?.state),
+      ['a', 'b', 'c'].map((id) => stateStore.run(id)?.state),
       ['assigned', 'assigned', 'queued'],
     );
   });
 
   test('what waits starts when ways come free, without being asked again', async () => {
-    const { scheduler, tables, apply, clock, dispatched } = setUp();
+    const { scheduler, stateStore, apply, clock, dispatched } = setUp();
     await scheduler.admit(spec('a', { ways: 16 }));
     await scheduler.admit(spec('b', { ways: 16 }));
-    assert.equal(tables.run('b')?.state, 'queued');
+    assert.equal(stateStore.run('b')?.state, 'queued');
     apply(finish('a'));
     clock.advance(1);
     await settled();
-    assert.equal(tables.run('b')?.state, 'assigned');
+    assert.equal(stateStore.run('b')?.state, 'assigned');
     assert.deepEqual(dispatched(), [`a@${NODE_A}`, `b@${NODE_A}`]);
   });
 
   test('a run that is measured in a partition starts once its domain is empty, and is alone then', async () => {
-    const { scheduler, tables, apply, clock, hearAll } = setUp();
+    const { scheduler, stateStore, apply, clock, hearAll } = setUp();
     const measure = { profiler: 'resctrl', ways: 2, wayBytes: 1 } as const;
     const pinnedTo = { node: NODE_A, domain: 0 };
     await scheduler.admit(spec('before', { ways: 1 }));
     await scheduler.admit(spec('measured', { ways: 2, measure, pinnedTo, purpose: 'benchmark' }));
     await scheduler.admit(spec('beside', { ways: 1 }));
-    const states = () => ['before', 'measured', 'beside'].map((id) => tables.run(id)?.state);
+    const states = () => ['before', 'measured', 'beside'].map((id) => stateStore.run(id)?.state);
     // FakeClock begins long after the runs were made: the measured one is no longer overtaken.
     assert.deepEqual(states(), ['assigned', 'queued', 'queued']);
     apply(finish('before'));
@@ -107,36 +107,36 @@ describe('admission', () => {
   });
 
   test('a full queue refuses, and nothing is changed', async () => {
-    const { scheduler, tables } = setUp({ queueLimit: 1 });
+    const { scheduler, stateStore } = setUp({ queueLimit: 1 });
     await scheduler.admit(spec('a', { ways: 16 }));
     await scheduler.admit(spec('b', { ways: 16 }));
     const refused = await scheduler.admit(spec('c', { ways: 16 }));
     assert.ok(
       !refused.ok && refused.error.code === 'QUEUE_FULL' && (refused.error.retryAfterSeconds ?? 0) > 0,
     );
-    assert.equal(tables.run('c'), undefined);
+    assert.equal(stateStore.run('c'), undefined);
   });
 
   test('a node that is not heard gets nothing', async () => {
-    const { scheduler, tables, clock } = setUp();
+    const { scheduler, stateStore, clock } = setUp();
     clock.advance(6_000);
     await scheduler.admit(spec('r'));
-    assert.equal(tables.run('r')?.state, 'queued');
+    assert.equal(stateStore.run('r')?.state, 'queued');
   });
 });
 
 test('a run that waits starts with as many ways as it needs, though it would have been given more', async () => {
-  const { scheduler, tables, apply, clock, calls } = setUp();
+  const { scheduler, stateStore, apply, clock, calls } = setUp();
   const choice = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05, model: 'm', modelVersion: null };
   const wanting = (needed: number, ways: number) => ({ ways, choice: { ...choice, needed, ways } });
   await scheduler.admit(spec('first', { ways: 12 }));
   await scheduler.admit(spec('second', { ways: 3 }));
   await scheduler.admit(spec('waits', wanting(4, 9)));
-  assert.equal(tables.run('waits')?.state, 'queued');
+  assert.equal(stateStore.run('waits')?.state, 'queued');
   apply(finish('second'));
   clock.advance(1);
   await settled();
-  assert.equal(tables.run('waits')?.assignment?.ways, 4);
+  assert.equal(stateStore.run('waits')?.assignment?.ways, 4);
   const [last] = calls
     .flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch.ways] : []))
     .slice(-1);
@@ -145,10 +145,10 @@ test('a run that waits starts with as many ways as it needs, though it would hav
 });
 
 test('as many runs start at once as there is room for', async () => {
-  const { scheduler, tables, apply, clock } = setUp({ nodes: [notice(NODE_A, 64, 64)], queueLimit: 100 });
+  const { scheduler, stateStore, apply, clock } = setUp({ nodes: [notice(NODE_A, 64, 64)], queueLimit: 100 });
   await scheduler.admit(spec('first', { ways: 64 }));
   for (let index = 0; index < 60; index += 1) await scheduler.admit(spec(`r${index}`, { ways: 1 }));
   apply(finish('first'));
   clock.advance(1);
-  assert.equal(tables.queueLength, 0);
+  assert.equal(stateStore.queueLength, 0);
 });

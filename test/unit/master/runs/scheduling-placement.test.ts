@@ -8,18 +8,18 @@ import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test('a run waits for a node with the labels that it requires, and others pass', async () => {
-  const { scheduler, tables, hearAll, clock } = setUp({
+  const { scheduler, stateStore, hearAll, clock } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['ssd', 'gpu=a100'] }],
   });
   const placed = async (id: string, requires?: readonly string[]) => {
     await scheduler.admit(spec(id, { ways: 9, createdAtMs: clock.nowMs(), ...(requires && { requires }) }));
-    return tables.run(id)?.assignment?.node;
+    return stateStore.run(id)?.assignment?.node;
   };
   assert.equal(await placed('r1', ['gpu=a100', 'ssd']), NODE_B);
   assert.equal(await placed('r2', ['gpu=a100']), undefined);
   assert.equal(await placed('r3', ['gpu=h100']), undefined);
   assert.equal(await placed('r4'), NODE_A);
-  const why = (id: string) => scheduler.waitOf(tables.run(id) ?? assert.fail())?.why ?? '';
+  const why = (id: string) => scheduler.waitOf(stateStore.run(id) ?? assert.fail())?.why ?? '';
   assert.match(why('r2'), /needs 9 ways .* has 7 ways/);
   assert.equal(why('r3'), 'no node with the label gpu=h100 accepts runs now');
   hearAll();
@@ -31,8 +31,8 @@ describe('memory and CPUs that a run needs', () => {
     ...notice(node),
     ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, ...more },
   });
-  const states = ({ tables }: ReturnType<typeof setUp>, ...ids: string[]) =>
-    ids.map((id) => tables.run(id)?.assignment?.node ?? tables.run(id)?.state);
+  const states = ({ stateStore }: ReturnType<typeof setUp>, ...ids: string[]) =>
+    ids.map((id) => stateStore.run(id)?.assignment?.node ?? stateStore.run(id)?.state);
 
   test('are kept for it until it is over, and the others have the rest', async () => {
     const bench = setUp({ nodes: [told(NODE_A)] });
@@ -41,7 +41,7 @@ describe('memory and CPUs that a run needs', () => {
       spec(id, { ways: 1, needs: { memoryBytes: gib * GIB }, createdAtMs: clock.nowMs() });
     for (const run of [memory('r1', 5), memory('r2', 5), memory('r3', 4)]) await scheduler.admit(run);
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, 'queued', NODE_A]);
-    const waits = scheduler.waitOf(bench.tables.run('r2') as never);
+    const waits = scheduler.waitOf(bench.stateStore.run('r2') as never);
     assert.match(waits?.why ?? '', /needs 1 ways and a CPU and 5 GiB of memory.* and 0 B of memory free/);
     apply(finish('r1'));
     await settled();
@@ -62,7 +62,7 @@ describe('memory and CPUs that a run needs', () => {
       await bench.scheduler.admit(spec(id, { ways: 1, needs: { memoryBytes: 4 * GIB } }));
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_B, NODE_B, 'queued']);
     await bench.scheduler.admit(spec('r4', { needs: { memoryBytes: 20 * GIB } }));
-    const waits = bench.scheduler.waitOf(bench.tables.run('r4') as never);
+    const waits = bench.scheduler.waitOf(bench.stateStore.run('r4') as never);
     assert.match(waits?.why ?? '', /no node .* could give it a CPU and 20 GiB of memory/);
   });
 
@@ -71,7 +71,7 @@ describe('memory and CPUs that a run needs', () => {
     const { scheduler, apply, clock, hearAll } = bench;
     for (const id of ['s1', 's2', 's3', 's4']) await scheduler.admit(spec(id, { ways: 1 }));
     await scheduler.admit(spec('large', { ways: 1, needs: { cpus: 4 }, createdAtMs: clock.nowMs() }));
-    for (let i = 5; i < 40 && bench.tables.run('large')?.state === 'queued'; i++) {
+    for (let i = 5; i < 40 && bench.stateStore.run('large')?.state === 'queued'; i++) {
       await scheduler.admit(spec(`s${i}`, { ways: 1, createdAtMs: clock.nowMs() }));
       clock.advance(1_000);
       hearAll();
@@ -97,7 +97,7 @@ describe('of the nodes that have room', () => {
       let letters = '';
       while (letters.length < count) {
         await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
-        const node = bench.tables.run(`r${made}`)?.assignment?.node;
+        const node = bench.stateStore.run(`r${made}`)?.assignment?.node;
         letters += node === undefined ? '-' : node === NODE_A ? 'a' : 'b';
       }
       return letters;
@@ -201,7 +201,10 @@ describe('a node that says that it lacks an interpreter', () => {
   const ruby = { command: 'ruby -w', ways: 16 };
 
   test('gets none of its runs until it has it, and others meanwhile', async () => {
-    const { place, scheduler, apply, board, nodes, tables } = named({}, { missingInterpreters: ['ruby'] });
+    const { place, scheduler, apply, statusCache, nodes, stateStore } = named(
+      {},
+      { missingInterpreters: ['ruby'] },
+    );
     assert.equal(await place(ruby), 'a had capacity for it; b could not start its program');
     assert.equal(scheduler.trouble, null);
     apply(finish('r1'));
@@ -210,9 +213,9 @@ describe('a node that says that it lacks an interpreter', () => {
     assert.match(await place(ruby), /LLC domain 0 of a, has 0 ways/);
     assert.match(await place({ ways: 16 }), /^b had capacity/);
     apply(finish('r4'));
-    board.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
+    statusCache.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
     scheduler.pump();
-    assert.deepEqual([tables.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
+    assert.deepEqual([stateStore.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
   });
 
   test('is no trouble once it is removed', async () => {
@@ -246,16 +249,16 @@ test('runs that move much memory with their ways go apart, and others fill one n
 });
 
 test('a run that wants more ways than a domain has starts as soon as that is empty', async () => {
-  const { scheduler, tables, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
+  const { scheduler, stateStore, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 16 }));
   apply(finish('r1'));
   scheduler.pump();
-  assert.equal(tables.run('r2')?.assignment?.ways, 8);
+  assert.equal(stateStore.run('r2')?.assignment?.ways, 8);
 });
 
 test('of several that would share only so many start as there are CPUs, and are told that they share', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
-  const { scheduler, tables, apply } = setUp({
+  const { scheduler, stateStore, apply } = setUp({
     nodes: [{ ...notice(NODE_A, 16, 2) }],
     expected: () => ({ believed: { slowdown, quantiles: [] } }),
   });
@@ -265,8 +268,8 @@ test('of several that would share only so many start as there are CPUs, and are 
   apply(finish('whole'));
   scheduler.pump();
   assert.deepEqual(
-    ids.map((id) => tables.run(id)?.state),
+    ids.map((id) => stateStore.run(id)?.state),
     ['assigned', 'assigned', 'queued'],
   );
-  assert.match(tables.run('r2')?.assignment?.reason ?? '', /best-effort runs share/);
+  assert.match(stateStore.run('r2')?.assignment?.reason ?? '', /best-effort runs share/);
 });

@@ -15,7 +15,7 @@ describe('what a run says of when it starts', () => {
     }) as const;
 
   test('ends its wait in time, and shortens its time limit', async () => {
-    const { scheduler, tables, clock, calls, hearAll } = setUp({ nodes: [told] });
+    const { scheduler, stateStore, clock, calls, hearAll } = setUp({ nodes: [told] });
     const now = clock.nowMs();
     await scheduler.admit(spec('first', { ways: 16, finishByMs: now + 2_000, timeLimitMs: 60_000 }));
     await scheduler.admit(spec('late', { startByMs: now + 1_000 }));
@@ -24,19 +24,19 @@ describe('what a run says of when it starts', () => {
       request.type === 'dispatch' ? [request.dispatch.timeLimitMs] : [],
     );
     assert.deepEqual(limits, [2_000]);
-    const states = () => ['late', 'later'].map((id) => tables.run(id)?.state);
+    const states = () => ['late', 'later'].map((id) => stateStore.run(id)?.state);
     clock.advance(900);
     assert.deepEqual(states(), ['queued', 'queued']);
     clock.advance(600);
     assert.deepEqual(states(), ['timed_out', 'queued']);
-    assert.match(tables.run('late')?.error ?? '', /deadline/);
+    assert.match(stateStore.run('late')?.error ?? '', /deadline/);
     hearAll();
     clock.advance(2_000);
     assert.deepEqual(states(), ['timed_out', 'timed_out']);
   });
 
   test('and what it waits for is told', async () => {
-    const { scheduler, tables, apply } = setUp({ nodes: [told], queueLimit: 100 });
+    const { scheduler, stateStore, apply } = setUp({ nodes: [told], queueLimit: 100 });
     apply(put('a', { runs: 1, queued: 2 }));
     await scheduler.admit(spec('a1', { tenant: 'a', ways: 10 }));
     await scheduler.admit(spec('a2', { tenant: 'a', ways: 1 }));
@@ -44,7 +44,7 @@ describe('what a run says of when it starts', () => {
     await scheduler.admit(spec('b1', { ways: 7 }));
     await scheduler.admit(spec('b2', { ways: 7 }));
     const waitOf = (id: string) => {
-      const run = tables.run(id);
+      const run = stateStore.run(id);
       assert.ok(run);
       return scheduler.waitOf(run);
     };
@@ -71,13 +71,13 @@ describe('a run after another', () => {
   const after = (runId: string, succeeded = true) => ({ ways: 1, after: { runId, succeeded } });
 
   test('starts once that one has succeeded, also under the next master', async () => {
-    const { scheduler, tables, apply, clock } = setUp({ nodes: told });
+    const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
     await scheduler.admit(spec('third', after('second')));
-    assert.equal(tables.run('second')?.state, 'queued');
+    assert.equal(stateStore.run('second')?.state, 'queued');
     assert.equal(
-      scheduler.waitOf(tables.run('second') ?? assert.fail())?.why,
+      scheduler.waitOf(stateStore.run('second') ?? assert.fail())?.why,
       'run first has to finish first',
     );
     scheduler.stop();
@@ -88,18 +88,18 @@ describe('a run after another', () => {
       await settled();
     }
     assert.deepEqual(
-      ['second', 'third'].map((id) => tables.run(id)?.state),
+      ['second', 'third'].map((id) => stateStore.run(id)?.state),
       ['succeeded', 'assigned'],
     );
     await scheduler.admit(spec('late', after('first')));
     clock.advance(1);
     await settled();
-    assert.equal(tables.run('late')?.state, 'assigned', 'it is over already');
+    assert.equal(stateStore.run('late')?.state, 'assigned', 'it is over already');
   });
 
   test('or after several starts when the last is over, and is cancelled by the first that fails', async () => {
     const nodes = told;
-    const { scheduler, tables, apply, clock } = setUp({ nodes });
+    const { scheduler, stateStore, apply, clock } = setUp({ nodes });
     const afterAll = (others: string[], succeeded = true) => ({
       ways: 1,
       after: { runId: 'a', succeeded, others },
@@ -109,7 +109,7 @@ describe('a run after another', () => {
       clock.advance(1);
       await settled();
       return [
-        ...['ab', 'abc', 'anyway'].map((each) => tables.run(each)?.state),
+        ...['ab', 'abc', 'anyway'].map((each) => stateStore.run(each)?.state),
         scheduler.has('default').queued,
       ];
     };
@@ -119,16 +119,16 @@ describe('a run after another', () => {
     await scheduler.admit(spec('anyway', afterAll(['b', 'c'], false)));
     assert.deepEqual(await end('a', 'succeeded'), ['queued', 'queued', 'queued', 3]);
     assert.equal(
-      scheduler.waitOf(tables.run('abc') ?? assert.fail())?.why,
+      scheduler.waitOf(stateStore.run('abc') ?? assert.fail())?.why,
       'run b and 1 more have to finish first',
     );
     assert.deepEqual(await end('c', 'failed'), ['queued', 'cancelled', 'queued', 2]);
-    assert.deepEqual(tables.run('abc')?.spec.after?.others, [], 'runs that are over keep no long lists');
+    assert.deepEqual(stateStore.run('abc')?.spec.after?.others, [], 'runs that are over keep no long lists');
     assert.deepEqual(await end('b', 'succeeded'), ['assigned', 'cancelled', 'assigned', 0]);
   });
 
   test('is cancelled with all that follow it when that one fails, unless any end will do', async () => {
-    const { scheduler, tables, apply, clock } = setUp({ nodes: told });
+    const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
     await scheduler.admit(spec('third', after('second')));
@@ -137,10 +137,10 @@ describe('a run after another', () => {
     clock.advance(1);
     await settled();
     assert.deepEqual(
-      ['second', 'third', 'anyway'].map((id) => tables.run(id)?.state),
+      ['second', 'third', 'anyway'].map((id) => stateStore.run(id)?.state),
       ['cancelled', 'cancelled', 'assigned'],
     );
-    assert.equal(tables.run('second')?.error, 'its parent run first did not succeed');
+    assert.equal(stateStore.run('second')?.error, 'its parent run first did not succeed');
   });
 });
 
@@ -168,7 +168,7 @@ describe('a function that may have so many runs at a time', () => {
     const admit = (...ids: string[]) =>
       Promise.all(ids.map((id) => all.scheduler.admit(spec(id, { ways: 1 }))));
     const running = () =>
-      all.tables
+      all.stateStore
         .activeRuns()
         .filter(({ state }) => state === 'assigned')
         .map((run) => run.spec.id);
@@ -176,13 +176,13 @@ describe('a function that may have so many runs at a time', () => {
   };
 
   test('has no more, and what waits for it says so and holds up nobody', async () => {
-    const { scheduler, tables, apply, clock, admit, running } = bench();
+    const { scheduler, stateStore, apply, clock, admit, running } = bench();
     apply(limit(2));
     await admit('a', 'b', 'c', 'd');
     await scheduler.admit(spec('urgent', { ways: 1, priority: 9 }));
     await scheduler.admit(spec('free', { ways: 1, taskId: 'other' }));
     assert.deepEqual(running(), ['a', 'b', 'free']);
-    const [waiting, free] = [tables.run('c'), tables.run('free')];
+    const [waiting, free] = [stateStore.run('c'), stateStore.run('free')];
     assert.ok(waiting && free);
     assert.equal(scheduler.waitOf(waiting)?.why, '2 of 2 runs of sort are running');
     assert.equal(scheduler.waitOf(free), null);
@@ -226,7 +226,7 @@ describe('a tenant that hands in more than there is room for', () => {
   const tenant = { weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
 
   test('leaves a part of the queue to others', async () => {
-    const { scheduler, apply, tables } = setUp({ nodes: [told], queueLimit: 8 });
+    const { scheduler, apply, stateStore } = setUp({ nodes: [told], queueLimit: 8 });
     for (const name of ['a', 'b']) apply({ type: 'tenant-put', tenant: { name, ...tenant } });
     await scheduler.admit(spec('first', { ways: 16 }));
     const many = Array.from({ length: 12 }, (_, at) =>
@@ -238,7 +238,7 @@ describe('a tenant that hands in more than there is room for', () => {
     assert.ok(refused && !refused.ok && refused.error.code === 'QUEUE_FULL');
     assert.match(refused.error.message, /6 runs of a .* other tenants/);
     assert.ok((await scheduler.admit(spec('other', { ways: 16, tenant: 'b' }))).ok);
-    assert.equal(tables.queueLength, 7);
+    assert.equal(stateStore.queueLength, 7);
   });
 });
 
@@ -256,10 +256,10 @@ test('runs that are on their way into the queue count for their tenant until the
 });
 
 test('who waits is told when its turn comes, by the pace of those before it, unless no node would do', async () => {
-  const { scheduler, tables, apply, clock, hearAll } = setUp({
+  const { scheduler, stateStore, apply, clock, hearAll } = setUp({
     nodes: [notice(NODE_A)],
   });
-  const turnOf = (id: string) => scheduler.waitOf(tables.run(id) ?? assert.fail())?.turnInMs;
+  const turnOf = (id: string) => scheduler.waitOf(stateStore.run(id) ?? assert.fail())?.turnInMs;
   for (let run = 0; run < 9; run += 1) await scheduler.admit(spec(`r${run}`, { ways: 16 }));
   await scheduler.admit(spec('picky', { requires: ['gpu'] }));
   for (let run = 0; run < 4; run += 1) {

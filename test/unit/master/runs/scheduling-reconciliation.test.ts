@@ -22,15 +22,15 @@ describe('reconciliation', () => {
   });
 
   test('a run that its node no longer has is queued again', async () => {
-    const { scheduler, reconciler, tables, answers } = setUp();
+    const { scheduler, reconciler, stateStore, answers } = setUp();
     answers.set(NODE_A, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
     await scheduler.admit(spec('r'));
     await settled();
     scheduler.stop();
     reconciler.start();
     await settled();
-    assert.equal(tables.run('r')?.state, 'queued');
-    assert.match(tables.run('r')?.error ?? '', /no longer has it/);
+    assert.equal(stateStore.run('r')?.state, 'queued');
+    assert.match(stateStore.run('r')?.error ?? '', /no longer has it/);
   });
 
   test('a run that an earlier master assigned and never brought is brought by the next', async () => {
@@ -44,7 +44,7 @@ describe('reconciliation', () => {
   });
 
   test('an answer counts for nothing once this master is deposed, though its node may lead again', async () => {
-    const { apply, reconciler, answers, calls, tables } = setUp();
+    const { apply, reconciler, answers, calls, stateStore } = setUp();
     const assignment = { node: NODE_A, domain: 0, ways: 4, term: 0, attempt: 1, atMs: 1 };
     for (const id of ['a', 'b']) apply({ type: 'run-create', spec: spec(id), assignment });
     apply({ type: 'run-start', runId: 'b', attempt: 1, term: 0, atMs: 1 });
@@ -58,11 +58,11 @@ describe('reconciliation', () => {
       calls.map(({ request }) => request.type),
       ['held', 'dispatch'],
     );
-    assert.equal(tables.run('b')?.state, 'running');
+    assert.equal(stateStore.run('b')?.state, 'running');
   });
 
   test('an attempt that nobody wants is ended; one that runs as it should is left alone', async () => {
-    const { scheduler, reconciler, answers, calls, tables } = setUp();
+    const { scheduler, reconciler, answers, calls, stateStore } = setUp();
     answers.set(NODE_A, (request) =>
       request.type === 'held' ? held([attempt('r', 1), attempt('ghost', 3)]) : { type: 'ok' },
     );
@@ -75,11 +75,11 @@ describe('reconciliation', () => {
       cancels.map(({ request }) => request),
       [{ type: 'cancel', runId: 'ghost', attempt: 3, term: 1, masterTerm: 1 }],
     );
-    assert.equal(tables.run('r')?.state, 'assigned');
+    assert.equal(stateStore.run('r')?.state, 'assigned');
   });
 
   test('a node keeps its runs through a short silence and loses them in a long one', async () => {
-    const { scheduler, reconciler, answers, tables, clock, hearAll } = setUp();
+    const { scheduler, reconciler, answers, stateStore, clock, hearAll } = setUp();
     await scheduler.admit(spec('r'));
     await settled();
     answers.set(NODE_A, () => null);
@@ -88,14 +88,14 @@ describe('reconciliation', () => {
       clock.advance(1_000);
       await settled();
     }
-    assert.equal(tables.run('r')?.state, 'assigned');
+    assert.equal(stateStore.run('r')?.state, 'assigned');
     scheduler.stop();
     for (let at = 0; at < 3_000; at += 1_000) {
       clock.advance(1_000);
       hearAll();
       await settled();
     }
-    assert.equal(tables.run('r')?.state, 'queued');
+    assert.equal(stateStore.run('r')?.state, 'queued');
   });
 });
 
@@ -109,9 +109,9 @@ test('what the master knows of free ways is what a look at all runs gives, whate
   });
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
-      const { scheduler, tables, apply, clock, hearAll } = setUp({ queueLimit: 100, nodes });
+      const { scheduler, stateStore, apply, clock, hearAll } = setUp({ queueLimit: 100, nodes });
       for (const [index, { what, which, ways, sensitive }] of steps.entries()) {
-        const active = tables.activeRuns();
+        const active = stateStore.activeRuns();
         const run = active[which % Math.max(1, active.length)];
         const { id = 'nobody' } = run?.spec ?? {};
         const attempt = run?.assignment?.attempt ?? 1;
@@ -127,11 +127,11 @@ test('what the master knows of free ways is what a look at all runs gives, whate
       // Nodes tell that cancelled programs are gone.
       clock.advance(1);
       hearAll();
-      const known = nodes.map((node) => ({ ...node, takesRuns: !tables.isDrained(node.node) }));
-      assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [tables.lent])));
+      const known = nodes.map((node) => ({ ...node, takesRuns: !stateStore.isDrained(node.node) }));
+      assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [stateStore.lent])));
       clock.advance(1);
       await settled();
-      const waiting = tables.activeRuns().filter(({ state }) => state === 'queued');
+      const waiting = stateStore.activeRuns().filter(({ state }) => state === 'queued');
       const smallest = Math.min(...waiting.map((run) => (run.spec.sensitive ? run.spec.ways : 1)));
       const isKept = waiting.some(({ spec: { createdAtMs } }) => clock.nowMs() - createdAtMs > 10_000);
       const free = scheduler.domains().filter(({ freeCpus }) => freeCpus > 0);
@@ -143,7 +143,7 @@ test('what the master knows of free ways is what a look at all runs gives, whate
 });
 
 test('a run whose program failed is tried again, each time later, and then has failed', async () => {
-  const { scheduler, tables, apply, clock, hearAll } = setUp({
+  const { scheduler, stateStore, apply, clock, hearAll } = setUp({
     nodes: [notice(NODE_A)],
   });
   const retry = { times: 2, backoffMs: 1_000, exits: [75], timeouts: false };
@@ -159,11 +159,11 @@ test('a run whose program failed is tried again, each time later, and then has f
     hearAll();
     clock.advance(ms);
     await settled();
-    return [tables.run('r')?.state, tables.run('r')?.attempts];
+    return [stateStore.run('r')?.state, stateStore.run('r')?.attempts];
   };
   fails(1, 75);
-  assert.match(tables.run('r')?.error ?? '', /attempt 1 ended with status 75, and it is tried again/);
-  assert.deepEqual(scheduler.waitOf(tables.run('r') ?? assert.fail()), {
+  assert.match(stateStore.run('r')?.error ?? '', /attempt 1 ended with status 75, and it is tried again/);
+  assert.deepEqual(scheduler.waitOf(stateStore.run('r') ?? assert.fail()), {
     ahead: 0,
     why: 'it will be retried in 1 s',
   });
@@ -173,10 +173,10 @@ test('a run whose program failed is tried again, each time later, and then has f
   assert.deepEqual(await after(1_400), ['queued', 2]);
   assert.deepEqual(await after(1_200), ['assigned', 3]);
   fails(3, 75);
-  assert.deepEqual([tables.run('r')?.state, tables.run('r')?.retried], ['failed', 2]);
+  assert.deepEqual([stateStore.run('r')?.state, stateStore.run('r')?.retried], ['failed', 2]);
   await scheduler.admit(spec('other', { retry }));
   apply({ ...finish('other', 1, 1, { exitStatus: 1 }), state: 'failed', error: 'it failed' });
-  assert.equal(tables.run('other')?.state, 'failed', 'for other reasons it is not');
+  assert.equal(stateStore.run('other')?.state, 'failed', 'for other reasons it is not');
 });
 
 test('of many members a hundred a second are asked what they hold, each in its turn', async () => {

@@ -5,7 +5,7 @@ import { emptyStatus } from '../../../../node/consensus/status-view.ts';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
 import { Speculation } from '../../../../node/master/runs/speculation.ts';
-import { CapacityBoard } from '../../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { usualSeconds } from '../../../../node/scheduler/scores/expected-duration.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
@@ -14,7 +14,7 @@ import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts
 import { emptyVault } from '../../../support/empty-vault.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, LLC, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const [A, B] = [peerId('node-a'), peerId('node-b')];
 const SECONDS = 10;
@@ -24,14 +24,14 @@ async function setUp(
   options: { readonly nodes?: readonly string[]; readonly asked?: Partial<RunSpec> } = {},
 ) {
   const { nodes = [A, B], asked = { race: true } } = options;
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const board = new CapacityBoard({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   let sequence = 1;
   const hear = (changes = {}): void => {
     sequence += 1;
     const domains = [domainOf({ ways: 4, freeWays: 4 })];
-    for (const node of nodes) board.hear(noticeOf(node, { sequence, domains, ...changes }));
+    for (const node of nodes) statusCache.hear(noticeOf(node, { sequence, domains, ...changes }));
   };
   for (const node of nodes) apply({ type: 'member-put', member: memberOf(node) });
   hear();
@@ -47,7 +47,7 @@ async function setUp(
   const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
   const ids = ['s1', 's2', 's3'];
   const common = {
-    ...{ tables, board, propose, call, clock, logger: silentLogger, vault: emptyVault },
+    ...{ stateStore, statusCache, propose, call, clock, logger: silentLogger, vault: emptyVault },
     ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
   };
   const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, waiting: () => 0 });
@@ -73,34 +73,34 @@ async function setUp(
   };
   const cancelled = () =>
     calls.flatMap(({ to, request }) => (request.type === 'cancel' ? [`${request.runId}@${to}`] : []));
-  return { tables, apply, scheduler, pass, hear, clock, calls, cancelled };
+  return { stateStore, apply, scheduler, pass, hear, clock, calls, cancelled };
 }
 
 describe('a second attempt', () => {
   test('is made on another node once a run takes three times as long as is usual, and the loser is ended', async () => {
-    const { tables, apply, pass, calls, cancelled } = await setUp();
+    const { stateStore, apply, pass, calls, cancelled } = await setUp();
     await pass(3 * SECONDS - 1);
-    assert.equal(tables.run('r')?.rival, undefined);
+    assert.equal(stateStore.run('r')?.rival, undefined);
     await pass(1);
-    assert.deepEqual(tables.run('r')?.rival, {
+    assert.deepEqual(stateStore.run('r')?.rival, {
       ...{ runId: 's1', node: B, afterMs: 3_000 * SECONDS, expectedMs: 1_000 * SECONDS },
     });
     const sent = calls.map(({ to, request }) => request.type === 'dispatch' && [request.dispatch.runId, to]);
     assert.deepEqual(sent.slice(1), [['s1', B]]);
     await pass(60);
-    assert.equal(tables.run('s2'), undefined, 'there is one');
+    assert.equal(stateStore.run('s2'), undefined, 'there is one');
     apply({ ...finish('r'), rival: 's1' });
     assert.deepEqual(cancelled(), [`r@${A}`]);
   });
 
   test('is made elsewhere also if it would fit best beside the first', async () => {
-    const { tables, pass } = await setUp({ asked: { race: true, ways: 1 } });
+    const { stateStore, pass } = await setUp({ asked: { race: true, ways: 1 } });
     await pass(3 * SECONDS);
-    assert.equal(tables.run('r')?.rival?.node, B);
+    assert.equal(stateStore.run('r')?.rival?.node, B);
   });
 
   test('is ended on its node when the first ends the run, and its place is free again', async () => {
-    const { tables, apply, scheduler, pass, hear, clock, cancelled } = await setUp();
+    const { stateStore, apply, scheduler, pass, hear, clock, cancelled } = await setUp();
     await pass(3 * SECONDS);
     apply(finish('r'));
     assert.deepEqual(cancelled(), [`s1@${B}`]);
@@ -108,22 +108,22 @@ describe('a second attempt', () => {
     hear();
     for (const id of ['next1', 'next2']) await scheduler.admit(spec(id));
     assert.deepEqual(
-      ['next1', 'next2'].map((id) => tables.run(id)?.state),
+      ['next1', 'next2'].map((id) => stateStore.run(id)?.state),
       ['assigned', 'assigned'],
     );
   });
 
   test('waits for a place that nobody else wants', async () => {
-    const { tables, apply, scheduler, pass } = await setUp();
+    const { stateStore, apply, scheduler, pass } = await setUp();
     for (const id of ['other', 'waits']) await scheduler.admit(spec(id));
     await pass(3 * SECONDS);
-    assert.equal(tables.run('r')?.rival, undefined);
+    assert.equal(stateStore.run('r')?.rival, undefined);
     apply(finish('other'));
     await pass(2);
-    assert.deepEqual([tables.run('waits')?.state, tables.run('r')?.rival], ['assigned', undefined]);
+    assert.deepEqual([stateStore.run('waits')?.state, stateStore.run('r')?.rival], ['assigned', undefined]);
     apply(finish('waits'));
     await pass(2);
-    assert.equal(tables.run('r')?.rival?.node, B);
+    assert.equal(stateStore.run('r')?.rival?.node, B);
   });
 
   for (const [why, options] of [
@@ -132,10 +132,10 @@ describe('a second attempt', () => {
     ['on the same node', { nodes: [A], asked: { race: true, ways: 1 } }],
   ] as const)
     test(`is not made ${why}`, async () => {
-      const { tables, scheduler, pass } = await setUp(options);
+      const { stateStore, scheduler, pass } = await setUp(options);
       const free = scheduler.domains().find(({ node }) => node === A)?.freeWays;
       await pass(100);
-      assert.equal(tables.run('r')?.rival, undefined);
+      assert.equal(stateStore.run('r')?.rival, undefined);
       assert.equal(scheduler.domains().find(({ node }) => node === A)?.freeWays, free);
     });
 });

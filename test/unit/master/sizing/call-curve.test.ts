@@ -27,17 +27,17 @@ class MeasuredPredictor extends CurveFitPredictor {
 
 /** A block that was placed before any benchmark. Returns the wanted ways and the first slowdown of its order. */
 function blockWith(changes: Partial<RunSpec>) {
-  const { tables, apply, board, clock, scheduler } = setUp();
+  const { stateStore, apply, statusCache, clock, scheduler } = setUp();
   const planner = new WayPlanner({
     self: NODE_A,
-    tables,
+    stateStore,
     scheduler,
     clock,
     logger,
     predictor: new MeasuredPredictor(),
   });
   const dispatcher = new Dispatcher({
-    ...{ tables, board, clock, logger, vault: emptyVault, term: () => 1 },
+    ...{ stateStore, statusCache, clock, logger, vault: emptyVault, term: () => 1 },
     ...{ propose: () => assert.fail(), call: () => assert.fail(), slowdowns: () => null, waiting: () => 0 },
     callCurve: (...block) => planner.callCurve(...block),
   });

@@ -28,7 +28,7 @@ const cliffAt = (needed: number, ways: number): number[] =>
 
 export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
   const world = setUp({ nodes, queueLimit: 100 });
-  const { tables, apply, clock, scheduler, board } = world;
+  const { stateStore, apply, clock, scheduler, statusCache } = world;
   apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: nodes.map(({ node }) => node) });
   const commits: Command[] = [];
   const propose = async (command: Command) => {
@@ -36,7 +36,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
     return succeed(apply(command));
   };
   let ids = 0;
-  const common = { tables, board, clock, logger, propose, scheduler, demands: scheduler.demands };
+  const common = { stateStore, statusCache, clock, logger, propose, scheduler, demands: scheduler.demands };
   const ledger = new InstanceLedger(common);
   ledger.start();
   const create = () =>
@@ -46,7 +46,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
       // The input size is the number of ways that a process needs.
       planner: {
         expected: ({ taskId, inputSize }, { ways }) =>
-          tables.profiles(taskId).length === 0
+          stateStore.profiles(taskId).length === 0
             ? null
             : {
                 believed: { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: curveOf(inputSize, ways) },
@@ -88,13 +88,13 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
     await clock.pass(ms);
     await settled();
   };
-  const records = ({ id }: Task) => tables.instances.ofTask(id).filter(isGuarantee);
+  const records = ({ id }: Task) => stateStore.instances.ofTask(id).filter(isGuarantee);
   /** The ways of its active guarantees. */
   const ways = (task: Task) =>
     records(task).flatMap((each) => (each.state === 'active' ? each.assignment.ways : []));
   /** As the nodes would confirm them. */
   const removeDrained = () =>
-    Promise.all(tables.instances.all().map((each) => each.state === 'draining' && ledger.remove(each)));
+    Promise.all(stateStore.instances.all().map((each) => each.state === 'draining' && ledger.remove(each)));
   const report = ({ id }: Task, cpus: number, samples: readonly CallSample[] = []) =>
     master.guarantees.observe(NODE_A, [
       { taskId: id, domain: 0, cpuShare: 1, cpus, memoryBytes: null, samples },

@@ -5,7 +5,7 @@ import { BATCH_MS } from '../../../../node/master/instances/guarantee-evidence.t
 import { ComputeLoad } from '../../../../node/master/instances/guarantee-load.ts';
 import { PEAK_MS } from '../../../../node/master/instances/guarantee-plan.ts';
 import { IDLE_MS, SHRINK_AFTER_MS, WITHDRAWN_MS } from '../../../../node/master/instances/guarantees.ts';
-import { Tables } from '../../../../node/state/tables.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
 import { evidenceOf } from '../../../../predictor/evidence.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { peerId } from '../../../builders/nouns.ts';
@@ -167,7 +167,7 @@ test('a new master keeps the ways until nodes have reported the load', async () 
 });
 
 test('only an idle guarantee gives way to a run that waits for its ways', async () => {
-  const { deploy, ways, report, pass, scheduler, tables, removeDrained } = guaranteed();
+  const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
   const task = await deploy('f', { size: 10 });
   await pass(2 * IDLE_MS);
   report(task, 0.01);
@@ -177,7 +177,7 @@ test('only an idle guarantee gives way to a run that waits for its ways', async 
   await pass(1000);
   await removeDrained();
   await pass(250);
-  assert.deepEqual([ways(task), tables.run('large')?.state], [[], 'assigned']);
+  assert.deepEqual([ways(task), stateStore.run('large')?.state], [[], 'assigned']);
 });
 
 /** Feeds windows of calls whose CPU time depends on the ways, and returns the ways after each. */
@@ -215,12 +215,12 @@ test('emulated, shared and stale calls correct nothing', async () => {
 });
 
 test('calls reach the predictor in batches, and only enforced serial ones as evidence about ways', async () => {
-  const { deploy, report, pass, tables } = guaranteed();
+  const { deploy, report, pass, stateStore } = guaranteed();
   const task = await deploy('f');
   const batch = async (cpus: number, cpuMs: number, cache = {}) => {
     await pass(BATCH_MS);
     report(task, cpus, samples(20, cpuMs, cache));
-    return evidenceOf([], tables.runTimes('f', { withCalls: true }), 0);
+    return evidenceOf([], stateStore.runTimes('f', { withCalls: true }), 0);
   };
   await batch(0.01, 10, { enforcement: 'emulated' });
   const timed = await batch(0.01, 10, { enforcement: 'shared' });
@@ -232,11 +232,11 @@ test('calls reach the predictor in batches, and only enforced serial ones as evi
   assert.deepEqual([curves[0]?.profiler, curves[0]?.points[0]?.ways, drift], ['run', 4, null]);
   assert.equal((await batch(0.01, 30)).drift?.afterSeconds, 0.03);
   await batch(2, 50);
-  assert.equal(tables.runTimes('f', { withCalls: true })[0]?.times.at(-1)?.enforcement, 'unenforced');
-  assert.deepEqual(tables.runTimes('f'), []);
-  const copy = new Tables();
+  assert.equal(stateStore.runTimes('f', { withCalls: true })[0]?.times.at(-1)?.enforcement, 'unenforced');
+  assert.deepEqual(stateStore.runTimes('f'), []);
+  const copy = new StateStore();
   const restoration = copy.restore();
-  for (const chunk of tables.snapshot()) restoration.take(chunk);
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
-  assert.equal(copy.fingerprint(), tables.fingerprint());
+  assert.equal(copy.fingerprint(), stateStore.fingerprint());
 });

@@ -9,7 +9,7 @@ import type { Profile } from '../../../../protocols/schema/task.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { FakeModelHost, score, trained } from '../../../support/fake-model-host.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { candidate, LLC, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { candidate, LLC, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const profile = (taskId: string, changes: Partial<Profile> = {}): Profile => ({
   taskId,
@@ -32,7 +32,7 @@ const profile = (taskId: string, changes: Partial<Profile> = {}): Profile => ({
 const MINUTE = 60_000;
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const host = new FakeModelHost();
   const steps: string[] = [];
@@ -41,7 +41,7 @@ function setUp() {
     {},
     {
       self: 'node-a',
-      tables,
+      stateStore,
       host,
       clock,
       random: { next: () => 0.25 },
@@ -82,7 +82,7 @@ function setUp() {
     }
   };
   trainer.start();
-  return { tables, apply, clock, host, steps, state, trainer, measure, pass };
+  return { stateStore, apply, clock, host, steps, state, trainer, measure, pass };
 }
 
 describe('when it is time', () => {
@@ -118,7 +118,7 @@ describe('when it is time', () => {
 
 describe('training', () => {
   test('begins by itself with the fourth task; what is better becomes the next version, stored before it is committed', async () => {
-    const { measure, pass, host, steps, tables, trainer } = setUp();
+    const { measure, pass, host, steps, stateStore, trainer } = setUp();
     measure(3);
     await pass(MINUTE);
     assert.equal(host.requests.length, 0);
@@ -136,7 +136,7 @@ describe('training', () => {
       ],
     );
     assert.deepEqual(steps, ['stored better', 'replicated ff', 'model-put']);
-    const [version] = tables.models.versions;
+    const [version] = stateStore.models.versions;
     assert.deepEqual(
       [version?.version, version?.base, version?.seed, version?.sha256, version?.size, version?.backend],
       [1, 0, 2 ** 29, 'f'.repeat(64), 6, 'fake'],
@@ -151,13 +151,16 @@ describe('training', () => {
   });
 
   test('what is no better is dropped, with both scores; then it waits for more evidence, and five minutes', async () => {
-    const { measure, pass, host, steps, tables, apply } = setUp();
+    const { measure, pass, host, steps, stateStore, apply } = setUp();
     host.onTrain = async () => succeed(trained('worse', { after: score(1) }));
     measure(4);
     await pass(15_000);
     assert.deepEqual(steps, ['model-drop']);
-    assert.equal(tables.models.current, 0);
-    assert.deepEqual([tables.models.dropped[0]?.before.loss, tables.models.dropped[0]?.after.loss], [1, 1]);
+    assert.equal(stateStore.models.current, 0);
+    assert.deepEqual(
+      [stateStore.models.dropped[0]?.before.loss, stateStore.models.dropped[0]?.after.loss],
+      [1, 1],
+    );
     await pass(20 * MINUTE);
     assert.equal(host.requests.length, 1, 'nothing new has come in');
     apply({ type: 'profile-put', profile: profile('t0', { inputSize: 2 }) });
@@ -211,12 +214,12 @@ describe('training', () => {
   });
 
   test('weights that lie on no majority, scores that are none, a version chosen meanwhile: nothing comes of it', async () => {
-    const { measure, pass, host, trainer, steps, state, apply, tables } = setUp();
+    const { measure, pass, host, trainer, steps, state, apply, stateStore } = setUp();
     measure(4);
     state.replicated = false;
     await pass(15_000);
     assert.match(trainer.view().last ?? '', /no majority/);
-    assert.equal(tables.models.current, 0);
+    assert.equal(stateStore.models.current, 0);
     state.replicated = true;
     host.onTrain = async () => succeed(trained('x', { after: score(Number.NaN) }));
     await trainer.train();
@@ -228,7 +231,7 @@ describe('training', () => {
     await pass(1);
     assert.equal(steps.at(-1), 'model-put');
     assert.match(trainer.view().last ?? '', /another version/);
-    assert.equal(tables.models.current, 1);
+    assert.equal(stateStore.models.current, 1);
     const behind = await trainer.train();
     assert.ok(!behind.ok && /does not have version 1 yet/.test(behind.error.message));
     host.version = 1;

@@ -14,7 +14,7 @@ import { emptyVault } from '../../../support/empty-vault.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, LLC, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const DOMAIN: DomainOffer = {
   node: 'node-a',
@@ -54,13 +54,13 @@ class FakePredictor extends CurveFitHost {
 }
 
 function setUp(predictor: Predictor = new FakePredictor()) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const warnings: object[] = [];
   const admitted: RunSpec[] = [];
   const state = { domains: [DOMAIN] as readonly DomainOffer[], free: 200 };
   const planner = new WayPlanner({
     self: 'node-a',
-    tables,
+    stateStore,
     predictor,
     scheduler: { domains: () => state.domains.map((domain) => ({ ...domain, freeWays: state.free })) },
     clock: new FakeClock(),
@@ -69,9 +69,9 @@ function setUp(predictor: Predictor = new FakePredictor()) {
   const service = new RunService(
     { timeLimitMs: 1_000 },
     {
-      tables,
-      ...memoryArchive(tables),
-      board: { get: () => undefined },
+      stateStore,
+      ...memoryArchive(stateStore),
+      statusCache: { get: () => undefined },
       planner,
       vault: emptyVault,
       scheduler: {
@@ -101,7 +101,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
     secrets: [],
     idempotencyKey: null,
   };
-  return { tables, apply, planner, service, admitted, warnings, ran, state, request };
+  return { stateStore, apply, planner, service, admitted, warnings, ran, state, request };
 }
 
 const question = { command: null, inputSize: 100, maxSlowdown: null };

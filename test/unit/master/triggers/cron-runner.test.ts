@@ -7,7 +7,7 @@ import type { Schedule } from '../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../builders/nouns.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -17,7 +17,7 @@ const HOUR = 60 * MINUTE;
 const BROKEN = '{';
 
 function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock(Date.parse(since) - new FakeClock(0).nowMs());
   const state = { refusal: null as ApiFailure | null, mayCommit: true, made: 0 };
   const propose: Propose = async (command) => {
@@ -26,7 +26,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   };
   const newMaster = () => {
     const master = new CronRunner({
-      tables,
+      stateStore,
       clock,
       logger: silentLogger,
       propose,
@@ -41,7 +41,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
             spec: spec(id, { idempotencyKey, priority }),
             assignment: assignment(),
           });
-          const run = outcome.ok && tables.run(outcome.value.runId ?? id);
+          const run = outcome.ok && stateStore.run(outcome.value.runId ?? id);
           return run ? succeed(run) : fail({ code: 'NO_MASTER', message: 'gone', retryAfterSeconds: 1 });
         },
       },
@@ -51,10 +51,10 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   };
   const schedule = scheduleOf('nightly', { createdAtMs: clock.nowMs(), ...changes });
   apply({ type: 'schedule-put', schedule });
-  const now = () => tables.schedules.get(schedule.id);
+  const now = () => stateStore.schedules.get(schedule.id);
   /** Hour and minute of the times that have runs. */
   const runs = () =>
-    [...tables.runs()].map(({ spec: { idempotencyKey } }) =>
+    [...stateStore.runs()].map(({ spec: { idempotencyKey } }) =>
       new Date(Number(idempotencyKey?.split(' ')[2])).toISOString().slice(11, 16),
     );
   /** A second at a time, as the timekeeper looks. */
@@ -64,15 +64,15 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       for (let turn = 0; turn < 4; turn++) await settled();
     }
   };
-  return { tables, apply, clock, state, newMaster, schedule, now, runs, pass };
+  return { stateStore, apply, clock, state, newMaster, schedule, now, runs, pass };
 }
 
 test('runs get the options of their schedule', async () => {
-  const { newMaster, pass, tables } = setUp({ options: { priority: 7 } }, '2025-01-31T12:04:59Z');
+  const { newMaster, pass, stateStore } = setUp({ options: { priority: 7 } }, '2025-01-31T12:04:59Z');
   const master = newMaster();
   await pass(2000);
   master.stop();
-  assert.equal(tables.run('run1')?.spec.priority, 7);
+  assert.equal(stateStore.run('run1')?.spec.priority, 7);
 });
 
 describe('due times', () => {
@@ -92,7 +92,7 @@ describe('due times', () => {
 
   test('that of a master that is lost while it makes the run gets it from the next, and no second', async () => {
     for (const isCommitted of [true, false]) {
-      const { newMaster, clock, state, pass, runs, tables, apply, schedule } = setUp();
+      const { newMaster, clock, state, pass, runs, stateStore, apply, schedule } = setUp();
       const first = newMaster();
       await pass(4.5 * MINUTE - 1);
       clock.advance(1);
@@ -111,7 +111,7 @@ describe('due times', () => {
       await pass(2 * MINUTE);
       assert.equal(state.made, isCommitted ? 1 : 2);
       assert.equal(runs().length, isCommitted ? 0 : 1);
-      assert.ok(tables.schedules.get(schedule.id)?.lastRun);
+      assert.ok(stateStore.schedules.get(schedule.id)?.lastRun);
     }
   });
 

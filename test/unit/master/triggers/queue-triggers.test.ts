@@ -8,7 +8,7 @@ import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const REQUEST = {
   settings: {
@@ -28,7 +28,7 @@ const REQUEST = {
 
 /** A trigger on a fake broker. `events` lists what the broker has accepted. */
 async function setUp(level = 3) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
   const clock = new FakeClock();
   const events: string[] = [];
@@ -40,17 +40,17 @@ async function setUp(level = 3) {
     closed: AbortSignal.abort(),
     sessions: 0,
   };
-  const runCount = () => [...tables.runs()].length;
+  const runCount = () => [...stateStore.runs()].length;
   let ids = 0;
   const service = new TriggerService({
-    tables,
+    stateStore,
     clock,
     logger: silentLogger,
     random: { next: () => 0, id: () => `id${++ids}` },
-    board: { get: () => undefined },
+    statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
     vault: { seal: async () => succeed([]), open: () => succeed([]) },
-    watch: new RunWatch({ tables, clock }),
+    watch: new RunWatch({ stateStore, clock }),
     readOutput: async () => new Uint8Array(),
     runs: {
       async submit({ idempotencyKey }) {
@@ -60,7 +60,7 @@ async function setUp(level = 3) {
           spec: spec(`run${runCount() + 1}`, { idempotencyKey, createdAtMs: clock.nowMs() }),
           assignment: assignment(),
         });
-        return succeed(tables.run(runId) ?? assert.fail());
+        return succeed(stateStore.run(runId) ?? assert.fail());
       },
     },
     connectBroker: async () => ({
@@ -108,13 +108,13 @@ async function setUp(level = 3) {
   service.start();
   const created = await service.create(REQUEST);
   await pass();
-  return { tables, apply, service, created, world, events, deliver, pass, runCount };
+  return { stateStore, apply, service, created, world, events, deliver, pass, runCount };
 }
 
 test('triggers need feature level 3', async () => {
-  const { created, tables } = await setUp(2);
+  const { created, stateStore } = await setUp(2);
   assert.equal(!created.ok && created.error.code, 'CONFLICT');
-  assert.deepEqual(tables.triggers.all(), []);
+  assert.deepEqual(stateStore.triggers.all(), []);
 });
 
 test('a message is acknowledged only after its run has finished and its reply is confirmed', async () => {
@@ -155,8 +155,8 @@ test('a message with a binary id is dead-lettered, because it cannot be deduplic
 });
 
 test("resealing a trigger's old credentials cannot undo their replacement", async () => {
-  const { service, tables, apply } = await setUp();
-  const { id, secrets, revision } = tables.triggers.all()[0] ?? assert.fail();
+  const { service, stateStore, apply } = await setUp();
+  const { id, secrets, revision } = stateStore.triggers.all()[0] ?? assert.fail();
   const reseal = () => apply({ type: 'trigger-secrets', id, secrets, revision });
   assert.ok(reseal().ok);
   assert.ok((await service.create(REQUEST)).ok);
@@ -182,8 +182,11 @@ test('a redelivery finds the run that a master of release b2ef38a6 started', () 
 });
 
 test('a stalled trigger starts no session, and its message is finished once', async () => {
-  const { apply, service, tables, world, events, deliver, pass, runCount } = await setUp();
-  const state = () => [world.sessions, service.view(tables.triggers.all()[0] ?? assert.fail()).status?.state];
+  const { apply, service, stateStore, world, events, deliver, pass, runCount } = await setUp();
+  const state = () => [
+    world.sessions,
+    service.view(stateStore.triggers.all()[0] ?? assert.fail()).status?.state,
+  ];
   await deliver();
   world.refusesReplies = true;
   apply(finish('run1'));

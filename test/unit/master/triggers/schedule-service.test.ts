@@ -4,7 +4,7 @@ import type { ScheduleRequest } from '../../../../node/master/requests.ts';
 import { ScheduleService } from '../../../../node/master/triggers/schedule-service.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const REQUEST: ScheduleRequest = {
   name: 'nightly',
@@ -18,20 +18,20 @@ const REQUEST: ScheduleRequest = {
 };
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   let ids = 0;
   const service = new ScheduleService({
-    tables,
+    stateStore,
     clock,
     random: { next: () => 0, id: () => `s${++ids}` },
-    timekeeper: { troubleOf: () => null },
-    board: { get: () => undefined },
+    cronRunner: { troubleOf: () => null },
+    statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   const create = (changes: Partial<ScheduleRequest> = {}) =>
     service.create({ ...REQUEST, ...changes }, 'root');
-  return { tables, apply, clock, service, create };
+  return { stateStore, apply, clock, service, create };
 }
 function granted<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
@@ -64,18 +64,18 @@ test('run options need feature level 3, and distinguish schedules', async () => 
 });
 
 test('the same request again gets the one that there is; another of its name is refused until it is deleted', async () => {
-  const { create, service, tables } = setUp();
+  const { create, service, stateStore } = setUp();
   const { schedule } = granted(await create());
   assert.equal(granted(await create()).schedule, schedule);
   assert.equal(refusal(await create({ cron: '@daily' }))?.code, 'CONFLICT');
   assert.equal(refusal(await create({ parameters: null }))?.code, 'CONFLICT');
   granted(await service.delete({ tenant: 'default', name: 'nightly' }));
   assert.notEqual(granted(await create({ cron: '@daily' })).schedule.id, schedule.id);
-  assert.equal(tables.schedules.all().length, 1);
+  assert.equal(stateStore.schedules.all().length, 1);
 });
 
 test('what could never run is refused at the door, and says what to do', async () => {
-  const { create, apply, tables } = setUp();
+  const { create, apply, stateStore } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'bare', name: 'bare', command: null } });
   const cases: readonly (readonly [Partial<ScheduleRequest>, string, RegExp])[] = [
     [{ cron: 'soon' }, 'BAD_REQUEST', /write minute, hour/],
@@ -91,7 +91,7 @@ test('what could never run is refused at the door, and says what to do', async (
     assert.equal(refused?.code, code, JSON.stringify(changes));
     assert.match(refused?.message ?? '', message);
   }
-  assert.deepEqual(tables.schedules.all(), []);
+  assert.deepEqual(stateStore.schedules.all(), []);
 });
 
 test('there are so many at most, and what is unknown is not found', async () => {

@@ -7,7 +7,7 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { webhookOf } from '../../../builders/nouns.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, tablesWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 const SECRET = Uint8Array.of(1, 2, 3);
 
@@ -18,7 +18,7 @@ interface Sent {
 }
 
 function setUp(response: Partial<PostFailure> = {}) {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const sent: Sent[] = [];
   const state = { answer: null as string | null, mayCommit: true, hasKey: true, together: 0, most: 0 };
@@ -30,9 +30,9 @@ function setUp(response: Partial<PostFailure> = {}) {
     return state.answer === null ? succeed(undefined) : fail({ message: state.answer, ...response });
   };
   const newMaster = () => {
-    const courier = new WebhookSender({
-      history: { run: async (id) => tables.run(id) },
-      tables,
+    const webhookSender = new WebhookSender({
+      history: { run: async (id) => stateStore.run(id) },
+      stateStore,
       clock,
       logger: silentLogger,
       random: { next: () => 1, id: () => 'id' },
@@ -47,8 +47,8 @@ function setUp(response: Partial<PostFailure> = {}) {
       propose: async (command) =>
         state.mayCommit ? succeed(apply(command)) : fail({ code: 'NOT_LEADER', leader: null } as const),
     });
-    courier.start();
-    return courier;
+    webhookSender.start();
+    return webhookSender;
   };
   apply({ type: 'webhook-put', webhook: webhookOf('ci') });
   const end = (id: string) => {
@@ -62,9 +62,9 @@ function setUp(response: Partial<PostFailure> = {}) {
       for (let turn = 0; turn < 40; turn++) await settled();
     }
   };
-  const left = () => tables.webhooks.all()[0]?.pending.length;
+  const left = () => stateStore.webhooks.all()[0]?.pending.length;
   const told = () => sent.map(({ headers }) => headers['webhook-id']);
-  return { tables, apply, clock, sent, state, newMaster, end, pass, left, told };
+  return { stateStore, apply, clock, sent, state, newMaster, end, pass, left, told };
 }
 
 test('a run that is over is told once, signed as Standard Webhooks has it', async () => {
@@ -83,7 +83,7 @@ test('a run that is over is told once, signed as Standard Webhooks has it', asyn
 });
 
 test('what is not taken is tried less and less often for a day, then given up and told', async () => {
-  const { newMaster, end, pass, state, told, tables } = setUp();
+  const { newMaster, end, pass, state, told, stateStore } = setUp();
   const master = newMaster();
   state.answer = 'it answered 500';
   end('a');
@@ -95,7 +95,7 @@ test('what is not taken is tried less and less often for a day, then given up an
   assert.equal(told().length, 2);
   for (let hour = 0; hour < 26; hour++) await pass(3_600_000);
   assert.ok(told().length < 45, String(told().length));
-  const [webhook] = tables.webhooks.all();
+  const [webhook] = stateStore.webhooks.all();
   assert.deepEqual([webhook?.pending, webhook?.lastGivenUp?.reason], [[], 'it answered 500']);
 });
 
@@ -129,7 +129,7 @@ test('what the last master told and could not commit the next tells again', asyn
 });
 
 test('without its key nothing is sent unsigned; a run that is forgotten is given up', async () => {
-  const { newMaster, end, pass, state, told, left, apply, clock, tables } = setUp();
+  const { newMaster, end, pass, state, told, left, apply, clock, stateStore } = setUp();
   const master = newMaster();
   state.hasKey = false;
   end('a');
@@ -138,7 +138,7 @@ test('without its key nothing is sent unsigned; a run that is forgotten is given
   apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });
   await pass(10_000);
   assert.deepEqual([told(), left()], [[], 0]);
-  assert.match(tables.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /expired/);
+  assert.match(stateStore.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /expired/);
 });
 
 test('a webhook that is deleted during a backlog gets no further requests', async () => {

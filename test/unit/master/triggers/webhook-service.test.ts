@@ -5,22 +5,22 @@ import { WebhookService } from '../../../../node/master/triggers/webhook-service
 import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { TASK, tablesWithTask } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const KEY = new Uint8Array(32);
 const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));
 
 function setUp() {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   let ids = 0;
   const service = new WebhookService({
-    tables,
+    stateStore,
     clock: new FakeClock(),
     random: { next: () => 0, id: () => `w${++ids}` },
-    courier: { troubleOf: () => null },
+    webhookSender: { troubleOf: () => null },
     vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
-    board: { get: () => undefined },
+    statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   const create = (changes: Partial<WebhookRequest> = {}) =>
@@ -28,14 +28,14 @@ function setUp() {
       { name: 'ci', url: 'https://x.y', functionName: null, secret: SECRET, ...changes },
       'root',
     );
-  return { tables, apply, service, create };
+  return { stateStore, apply, service, create };
 }
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
 
 test('its secret is kept sealed, for this webhook only', async () => {
-  const { create, tables } = setUp();
+  const { create, stateStore } = setUp();
   assert.equal(codeOf(await create()), null);
-  const [state] = tables.webhooks.all();
+  const [state] = stateStore.webhooks.all();
   const [sealed] = state?.webhook.secrets ?? [];
   assert.ok(sealed && !JSON.stringify(state).includes(Buffer.from(SECRET).toString('base64')));
   assert.deepEqual(open(KEY, 'webhook w1', sealed)?.value, SECRET);
@@ -55,7 +55,7 @@ test('what can not be is refused, and says what to do', async () => {
 });
 
 test('only cluster-wide webhooks can be created below tenantNames', async () => {
-  const { create, apply, tables } = setUp();
+  const { create, apply, stateStore } = setUp();
   const scoped = [
     { name: 'a', tenant: 'default' },
     { name: 'b', functionName: TASK.name },
@@ -65,7 +65,7 @@ test('only cluster-wide webhooks can be created below tenantNames', async () => 
   apply({ type: 'feature-level', level: 2, members: [] });
   for (const request of scoped) await create(request);
   assert.deepEqual(
-    tables.webhooks.all().map(({ webhook }) => webhook.tenant),
+    stateStore.webhooks.all().map(({ webhook }) => webhook.tenant),
     [undefined, 'default', 'default'],
   );
 });

@@ -35,7 +35,7 @@ export interface Applied {
 }
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
 
-export class Tables implements StateMachine<ApplyResult> {
+export class StateStore implements StateMachine<ApplyResult> {
   readonly #state: State;
   readonly #tables: readonly Table[];
   readonly #listeners = new Set<AppliedListener>();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CapacityBoard } from '../../../node/membership/capacity-board.ts';
+import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { domainOf, noticeOf } from '../../builders/nouns.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -14,45 +14,45 @@ function setUp() {
   const clock = new FakeClock();
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_fields: object, message: string) => warnings.push(message) };
-  const board = new CapacityBoard({ clock, logger });
-  const hear = (changes: Partial<CapacityNotice>): boolean => board.hear(noticeOf('a', changes));
-  return { board, clock, hear, warnings };
+  const statusCache = new NodeStatusCache({ clock, logger });
+  const hear = (changes: Partial<CapacityNotice>): boolean => statusCache.hear(noticeOf('a', changes));
+  return { statusCache, clock, hear, warnings };
 }
 
 test('a notice is accepted only if it is newer than the stored one', () => {
-  const { board, hear } = setUp();
+  const { statusCache, hear } = setUp();
   assert.equal(hear({ sequence: 5, startedAtMs: 100 }), true);
   assert.equal(hear({ sequence: 4, startedAtMs: 100 }), false);
   assert.equal(hear({ sequence: 5, startedAtMs: 100 }), false);
   assert.equal(hear({ sequence: 1, startedAtMs: 200 }), true, 'a restart');
   assert.equal(hear({ sequence: 9, startedAtMs: 100 }), false, 'of the start before');
-  assert.equal(board.get('a')?.notice.startedAtMs, 200);
+  assert.equal(statusCache.get('a')?.notice.startedAtMs, 200);
 });
 
 test('replayed notices do not make a silent node appear alive', () => {
-  const { board, clock, hear } = setUp();
+  const { statusCache, clock, hear } = setUp();
   hear({ sequence: 9, startedAtMs: 100 });
   hear({ sequence: 3, startedAtMs: 200 });
   clock.advance(60_000);
   assert.equal(hear({ sequence: 3, startedAtMs: 200 }), false, 'its last word');
   assert.equal(hear({ sequence: 2, startedAtMs: 200 }), false);
   assert.equal(hear({ sequence: 9, startedAtMs: 100 }), false, 'a start that is over');
-  assert.deepEqual(board.fresh(5_000), []);
+  assert.deepEqual(statusCache.fresh(5_000), []);
 });
 
 test('a notice with a far-future start time blocks later notices for only a few seconds', () => {
-  const { board, clock, hear } = setUp();
+  const { statusCache, clock, hear } = setUp();
   assert.equal(hear({ sequence: FAR, startedAtMs: DOOMSDAY }), true);
   assert.equal(hear({ sequence: 1, startedAtMs: 300 }), false);
   clock.advance(5_001);
   assert.equal(hear({ sequence: 1, startedAtMs: 300 }), true, 'its clock may have been set back');
   assert.equal(hear({ sequence: 2, startedAtMs: 300 }), true);
   assert.equal(hear({ sequence: FAR, startedAtMs: DOOMSDAY }), false, 'that start is over');
-  assert.equal(board.get('a')?.notice.sequence, 2);
+  assert.equal(statusCache.get('a')?.notice.sequence, 2);
 });
 
 test('a hardware change without a restart is rejected and logged once', () => {
-  const { board, hear, warnings } = setUp();
+  const { statusCache, hear, warnings } = setUp();
   hear({ sequence: 1, domains: [domainOf({ ways: 16 })] });
   for (const [sequence, domain] of [
     domainOf({ ways: 64 }),
@@ -66,12 +66,12 @@ test('a hardware change without a restart is rejected and logged once', () => {
   assert.equal(warnings.length, 1);
   assert.equal(hear({ sequence: 10, domains: [domainOf({ freeWays: 3 })] }), true, 'what changes may change');
   assert.equal(hear({ sequence: 1, startedAtMs: 999, domains: [domainOf({ ways: 64 })] }), true, 'a restart');
-  assert.equal(board.get('a')?.notice.domains[0]?.ways, 64);
+  assert.equal(statusCache.get('a')?.notice.domains[0]?.ways, 64);
 });
 
 test('the notice of a removed member is discarded', () => {
-  const { board, hear } = setUp();
+  const { statusCache, hear } = setUp();
   hear({ sequence: 5 });
-  board.forget('a');
-  assert.deepEqual([board.get('a'), board.fresh(5_000)], [undefined, []]);
+  statusCache.forget('a');
+  assert.deepEqual([statusCache.get('a'), statusCache.fresh(5_000)], [undefined, []]);
 });

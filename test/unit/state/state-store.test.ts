@@ -4,11 +4,11 @@ import fc from 'fast-check';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { hasParameters } from '../../../node/state/inputs.ts';
 import { MAX_EXCUSED } from '../../../node/state/run-lifecycle.ts';
-import { Tables } from '../../../node/state/tables.ts';
+import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import { assignment, candidate, finish, LLC, spec, TASK, tablesWithTask } from './fixtures.ts';
+import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const PROFILE: Profile = {
   taskId: TASK.id,
@@ -26,19 +26,19 @@ const PROFILE: Profile = {
 
 describe('tasks', () => {
   test('the newest task with a name is the function', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2' } });
-    assert.equal(tables.taskNamed('sort')?.id, 'task-2');
-    assert.equal(tables.task('task-1')?.id, 'task-1');
+    assert.equal(stateStore.taskNamed('sort')?.id, 'task-2');
+    assert.equal(stateStore.task('task-1')?.id, 'task-1');
   });
 
   test('one that is deleted leaves its name to the newest that is left, whatever was uploaded first', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
     const named = (taskId: string) => {
       assert.deepEqual(apply({ type: 'task-delete', taskId }), { ok: true });
-      return tables.taskNamed('sort')?.id;
+      return stateStore.taskNamed('sort')?.id;
     };
     assert.deepEqual(['task-2', 'task-4', 'task-3', 'task-1'].map(named), [
       'task-4',
@@ -46,37 +46,37 @@ describe('tasks', () => {
       'task-1',
       undefined,
     ]);
-    assert.equal(tables.taskNamed('other')?.id, 'other');
+    assert.equal(stateStore.taskNamed('other')?.id, 'other');
     assert.deepEqual(apply({ type: 'task-delete', taskId: 'task-1' }), { ok: false, code: 'NOT_FOUND' });
     apply({ type: 'task-create', task: TASK });
-    assert.equal(tables.taskNamed('sort')?.id, 'task-1');
+    assert.equal(stateStore.taskNamed('sort')?.id, 'task-1');
   });
 
   test('versions keep their numbers when others are deleted, also in an image', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
-    const named = (of: Tables) => [1, 2, 3, 4, 5].map((version) => of.taskNamed(`sort@${version}`)?.id);
-    assert.deepEqual(named(tables), ['task-1', 'task-2', 'task-3', 'task-4', undefined]);
+    const named = (of: StateStore) => [1, 2, 3, 4, 5].map((version) => of.taskNamed(`sort@${version}`)?.id);
+    assert.deepEqual(named(stateStore), ['task-1', 'task-2', 'task-3', 'task-4', undefined]);
     for (const taskId of ['task-1', 'task-2']) apply({ type: 'task-delete', taskId, keepsVersions: true });
     apply({ type: 'task-create', task: { ...TASK, id: 'task-5' } });
     const left = [undefined, undefined, 'task-3', 'task-4', 'task-5'];
-    assert.deepEqual(named(tables), left);
+    assert.deepEqual(named(stateStore), left);
     apply({ type: 'task-delete', taskId: 'task-4', keepsVersions: true });
-    const copy = new Tables();
+    const copy = new StateStore();
     const restoration = copy.restore();
-    for (const chunk of tables.snapshot()) restoration.take(chunk);
+    for (const chunk of stateStore.snapshot()) restoration.take(chunk);
     restoration.finish();
-    assert.deepEqual([named(tables), named(copy)], Array(2).fill(left.with(3, undefined)));
-    assert.equal(tables.taskNamed('other@1')?.id, 'other');
+    assert.deepEqual([named(stateStore), named(copy)], Array(2).fill(left.with(3, undefined)));
+    assert.equal(stateStore.taskNamed('other@1')?.id, 'other');
     for (const none of ['sort@0', 'sort@03', 'sort@', '@3', 'nope@1'])
-      assert.equal(tables.taskNamed(none), undefined, none);
+      assert.equal(stateStore.taskNamed(none), undefined, none);
     apply({ type: 'task-create', task: { ...TASK, id: 'by-name', name: 'sort@3' } });
-    assert.equal(tables.taskNamed('sort@3')?.id, 'by-name', 'one that an older build let be called so');
+    assert.equal(stateStore.taskNamed('sort@3')?.id, 'by-name', 'one that an older build let be called so');
   });
 
   test('one that has runs to carry out stays; those that are over stay listed without it', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     const remove = { type: 'task-delete', taskId: TASK.id } as const;
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
     assert.deepEqual(apply(remove), { ok: false, code: 'IN_USE' });
@@ -84,27 +84,27 @@ describe('tasks', () => {
     assert.deepEqual(apply(remove), { ok: false, code: 'IN_USE' });
     apply(finish('r'));
     assert.deepEqual(apply(remove), { ok: true });
-    assert.equal(tables.run('r')?.state, 'succeeded');
-    assert.equal(tables.runWithKey('k')?.spec.id, 'r');
+    assert.equal(stateStore.run('r')?.state, 'succeeded');
+    assert.equal(stateStore.runWithKey('k')?.spec.id, 'r');
     const late = apply({ type: 'run-create', spec: spec('s'), assignment: null });
     assert.deepEqual(late, { ok: false, code: 'NOT_FOUND' });
   });
 
   test('what was measured of one goes with it, and its secrets', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     const other = { ...TASK, id: 'task-2' };
     apply({ type: 'task-create', task: other });
     for (const taskId of [TASK.id, other.id]) {
       apply({ type: 'profile-put', profile: { ...PROFILE, taskId } });
       apply({ type: 'run-create', spec: spec(`r ${taskId}`, { taskId }), assignment: assignment() });
       apply(finish(`r ${taskId}`, 1, 1, { llc: LLC }));
-      assert.equal(tables.runTimes(taskId).length, 1);
+      assert.equal(stateStore.runTimes(taskId).length, 1);
     }
-    const before = tables.versions();
+    const before = stateStore.versions();
     apply({ type: 'task-delete', taskId: TASK.id });
-    assert.deepEqual([tables.profiles(TASK.id), tables.runTimes(TASK.id)], [[], []]);
-    assert.deepEqual([tables.profiles(other.id).length, tables.runTimes(other.id).length], [1, 1]);
-    const { tasks, profiles, observations } = tables.versions();
+    assert.deepEqual([stateStore.profiles(TASK.id), stateStore.runTimes(TASK.id)], [[], []]);
+    assert.deepEqual([stateStore.profiles(other.id).length, stateStore.runTimes(other.id).length], [1, 1]);
+    const { tasks, profiles, observations } = stateStore.versions();
     assert.deepEqual(
       [tasks - before.tasks, profiles - before.profiles, observations - before.observations],
       [1, 1, 1],
@@ -114,29 +114,29 @@ describe('tasks', () => {
   });
 
   test('a profile of an unknown task changes nothing', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     const profile = { ...PROFILE, taskId: 'nope' };
     assert.deepEqual(apply({ type: 'profile-put', profile }), { ok: false, code: 'NOT_FOUND' });
-    assert.equal(tables.versions().profiles, 0);
+    assert.equal(stateStore.versions().profiles, 0);
   });
 });
 
 describe('the life of a run', () => {
   test('queued, assigned, running, succeeded', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
-    assert.equal(tables.run('r')?.state, 'queued');
+    assert.equal(stateStore.run('r')?.state, 'queued');
     apply({ type: 'run-assign', runId: 'r', assignment: assignment() });
-    assert.equal(tables.run('r')?.state, 'assigned');
+    assert.equal(stateStore.run('r')?.state, 'assigned');
     apply({ type: 'run-start', runId: 'r', term: 1, attempt: 1, atMs: 1_400 });
-    assert.equal(tables.run('r')?.state, 'running');
+    assert.equal(stateStore.run('r')?.state, 'running');
     assert.deepEqual(apply(finish('r')), { ok: true });
-    assert.equal(tables.run('r')?.state, 'succeeded');
-    assert.equal(tables.activeRuns().length, 0);
+    assert.equal(stateStore.run('r')?.state, 'succeeded');
+    assert.equal(stateStore.activeRuns().length, 0);
   });
 
   test('a result with a stale attempt or term is refused, and so is a second one', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'r', attempt: 1, reason: 'node gone', atMs: 1_500 });
     assert.deepEqual(apply(finish('r', 1)), { ok: false, code: 'STALE' });
@@ -145,36 +145,36 @@ describe('the life of a run', () => {
     assert.deepEqual(apply(finish('r', 2, 1)), { ok: false, code: 'STALE' });
     assert.deepEqual(apply(finish('r', 2, 3)), { ok: true });
     assert.deepEqual(apply(finish('r', 2, 3)), { ok: false, code: 'STALE' });
-    assert.equal(tables.run('r')?.attempts, 2);
+    assert.equal(stateStore.run('r')?.attempts, 2);
   });
 
   test('an assignment must carry the next attempt', () => {
-    const { apply } = tablesWithTask();
+    const { apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const ahead = { type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2 }) } as const;
     assert.deepEqual(apply(ahead), { ok: false, code: 'STALE' });
   });
 
   test(`lost after ${MAX_ATTEMPTS} attempts`, () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
-      assert.equal(tables.run('r')?.state, 'queued');
+      assert.equal(stateStore.run('r')?.state, 'queued');
       apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt }) });
       apply({ type: 'run-requeue', runId: 'r', attempt, reason: 'node gone', atMs: 1 });
     }
-    assert.equal(tables.run('r')?.state, 'lost');
-    assert.match(tables.run('r')?.error ?? '', /node gone/);
+    assert.equal(stateStore.run('r')?.state, 'lost');
+    assert.match(stateStore.run('r')?.error ?? '', /node gone/);
   });
 
   test('attempts that a polite stop ended are not used up, but for a node that says so for ever', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const fail = (attempt: number, excused: boolean): string | undefined => {
       apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt }) });
       const step = { type: 'run-requeue', runId: 'r', attempt, reason: 'node gone', atMs: 1 } as const;
       apply(excused ? { ...step, excused } : step);
-      return tables.run('r')?.state;
+      return stateStore.run('r')?.state;
     };
     let attempt = 0;
     while (attempt < MAX_ATTEMPTS * 2) assert.equal(fail(++attempt, true), 'queued');
@@ -183,39 +183,39 @@ describe('the life of a run', () => {
 
     apply({ type: 'run-create', spec: spec('s'), assignment: null });
     for (let tried = 1; tried <= MAX_EXCUSED + MAX_ATTEMPTS; tried++) {
-      assert.equal(tables.run('s')?.state, 'queued');
+      assert.equal(stateStore.run('s')?.state, 'queued');
       apply({ type: 'run-assign', runId: 's', assignment: assignment({ attempt: tried }) });
       apply({ type: 'run-requeue', runId: 's', attempt: tried, reason: 'stop', atMs: 1, excused: true });
     }
-    assert.equal(tables.run('s')?.state, 'lost');
+    assert.equal(stateStore.run('s')?.state, 'lost');
   });
 
   test('a benchmark is not carried on elsewhere', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('b', { purpose: 'benchmark' }), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'b', attempt: 1, reason: 'node gone', atMs: 1 });
-    assert.equal(tables.run('b')?.state, 'lost');
+    assert.equal(stateStore.run('b')?.state, 'lost');
   });
 
   test('cancelled runs stay cancelled', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
     assert.deepEqual(apply({ type: 'run-cancel', runId: 'r', atMs: 1 }), { ok: true });
     assert.deepEqual(apply(finish('r')), { ok: false, code: 'STALE' });
-    assert.equal(tables.run('r')?.state, 'cancelled');
+    assert.equal(stateStore.run('r')?.state, 'cancelled');
   });
 
   test('the same idempotency key gives the same run', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
     const again = apply({ type: 'run-create', spec: spec('s', { idempotencyKey: 'k' }), assignment: null });
     assert.deepEqual(again, { ok: false, code: 'EXISTS', runId: 'r' });
-    assert.equal(tables.run('s'), undefined);
-    assert.equal(tables.runWithKey('k')?.spec.id, 'r');
+    assert.equal(stateStore.run('s'), undefined);
+    assert.equal(stateStore.runWithKey('k')?.spec.id, 'r');
   });
 
   test('of the runs that are over the oldest are dropped, with their keys; never one that is not over', () => {
-    const { tables, apply } = tablesWithTask({ keptFinishedRuns: 2 });
+    const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
     for (const id of ['a', 'b', 'c', 'd']) {
       apply({
         type: 'run-create',
@@ -225,22 +225,22 @@ describe('the life of a run', () => {
       if (id !== 'a') apply(finish(id));
     }
     assert.deepEqual(
-      [...tables.runs()].map((run) => run.spec.id),
+      [...stateStore.runs()].map((run) => run.spec.id),
       ['a', 'c', 'd'],
     );
-    assert.equal(tables.runWithKey('key-b'), undefined);
+    assert.equal(stateStore.runWithKey('key-b'), undefined);
   });
 });
 
 test('parameters are kept as long as the run may be carried out; then their size and hash', () => {
-  const { tables, apply } = tablesWithTask();
+  const { stateStore, apply } = stateWithTask();
   const parameters = '{"word":"ä"}';
   apply({ type: 'run-create', spec: spec('r', { parameters }), assignment: assignment() });
   apply({ type: 'run-requeue', runId: 'r', attempt: 1, reason: 'gone', atMs: 5 });
-  assert.equal(tables.run('r')?.spec.parameters, parameters);
+  assert.equal(stateStore.run('r')?.spec.parameters, parameters);
   apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2 }) });
   apply(finish('r', 2));
-  const over = tables.run('r')?.spec;
+  const over = stateStore.run('r')?.spec;
   assert.ok(over);
   assert.equal(over.parameters, null);
   assert.deepEqual([over.droppedParameters?.bytes, over.droppedParameters?.sha256.length], [13, 64]);
@@ -251,7 +251,7 @@ test('parameters are kept as long as the run may be carried out; then their size
 });
 
 test('runs that are over are bounded by their outputs too, but for the last', () => {
-  const { tables, apply } = tablesWithTask({ keptFinishedBytes: 100 });
+  const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const end = (id: string, bytes: number): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
     const command = finish(id);
@@ -264,7 +264,7 @@ test('runs that are over are bounded by their outputs too, but for the last', ()
     } as const;
     apply({ ...command, result: command.result && { ...command.result, stdout } });
   };
-  const kept = () => [...tables.runs()].map((run) => run.spec.id);
+  const kept = () => [...stateStore.runs()].map((run) => run.spec.id);
   for (const [id, bytes] of [
     ['a', 40],
     ['b', 40],
@@ -276,7 +276,7 @@ test('runs that are over are bounded by their outputs too, but for the last', ()
   assert.deepEqual(kept(), ['b', 'c', 'd']);
   end('e', 500);
   assert.deepEqual(kept(), ['e']);
-  tables.reset();
+  stateStore.reset();
   apply({ type: 'task-create', task: TASK });
   end('f', 90);
   end('g', 10);
@@ -284,7 +284,7 @@ test('runs that are over are bounded by their outputs too, but for the last', ()
 });
 
 test('what cancelled runs had printed counts for that bound, too', () => {
-  const { tables, apply } = tablesWithTask({ keptFinishedBytes: 100 });
+  const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const stdout = {
     kind: 'inline',
     encoding: 'utf8',
@@ -299,33 +299,33 @@ test('what cancelled runs had printed counts for that bound, too', () => {
     apply({ type: 'run-cancel', runId, atMs: 5 });
     apply({ type: 'run-result', runId, attempt: 1, term: 1, result: { ...result, stdout } });
   }
-  assert.deepEqual([tables.run('a'), tables.run('b')?.result?.stdout], [undefined, stdout]);
+  assert.deepEqual([stateStore.run('a'), stateStore.run('b')?.result?.stdout], [undefined, stdout]);
 });
 
 test('bytes that are no command change nothing', () => {
-  const tables = new Tables();
-  const before = tables.fingerprint();
+  const stateStore = new StateStore();
+  const before = stateStore.fingerprint();
   for (const text of ['', '{', 'null', '{"type":"nope"}', '{"type":"constructor"}', '\u0000']) {
-    assert.deepEqual(tables.apply(new TextEncoder().encode(text), 1), { ok: false, code: 'MALFORMED' });
+    assert.deepEqual(stateStore.apply(new TextEncoder().encode(text), 1), { ok: false, code: 'MALFORMED' });
   }
-  assert.equal(tables.fingerprint(), before);
+  assert.equal(stateStore.fingerprint(), before);
 });
 
 describe('models', () => {
   test('a better one becomes the current version, if it was trained from the current one', () => {
-    const { tables, apply } = tablesWithTask();
-    assert.equal(tables.models.current, 0);
+    const { stateStore, apply } = stateWithTask();
+    assert.equal(stateStore.models.current, 0);
     const put = (changes: Parameters<typeof candidate>[0] = {}) =>
       apply({ type: 'model-put', model: candidate(changes) });
     assert.deepEqual(put(), { ok: true, modelVersion: 1 });
     assert.deepEqual(put(), { ok: false, code: 'STALE' });
     assert.deepEqual(put({ base: 1 }), { ok: true, modelVersion: 2 });
-    assert.equal(tables.models.current, 2);
+    assert.equal(stateStore.models.current, 2);
     assert.deepEqual(apply({ type: 'model-select', version: 1 }), { ok: true });
     assert.deepEqual(put({ base: 2 }), { ok: false, code: 'STALE' });
     assert.deepEqual(put({ base: 1 }), { ok: true, modelVersion: 3 });
     assert.deepEqual(
-      tables.models.versions.map(({ version, base }) => [version, base]),
+      stateStore.models.versions.map(({ version, base }) => [version, base]),
       [
         [1, 0],
         [2, 1],
@@ -334,32 +334,32 @@ describe('models', () => {
     );
     assert.deepEqual(apply({ type: 'model-select', version: 4 }), { ok: false, code: 'NOT_FOUND' });
     assert.deepEqual(apply({ type: 'model-select', version: 0 }), { ok: true });
-    assert.equal(tables.models.current, 0);
-    assert.equal(tables.versions().models, 5);
+    assert.equal(stateStore.models.current, 0);
+    assert.equal(stateStore.versions().models, 5);
   });
 
   test('the last are kept, and what was dropped is remembered with its scores', () => {
-    const { tables, apply } = tablesWithTask();
+    const { stateStore, apply } = stateWithTask();
     for (let base = 0; base < 20; base += 1) apply({ type: 'model-put', model: candidate({ base }) });
-    const kept = tables.models.versions.map(({ version }) => version);
+    const kept = stateStore.models.versions.map(({ version }) => version);
     assert.deepEqual([kept.length, kept[0], kept.at(-1)], [16, 5, 20]);
     assert.deepEqual(apply({ type: 'model-select', version: 4 }), { ok: false, code: 'NOT_FOUND' });
     const { sha256: _, size: __, ...dropped } = candidate({ base: 20, trainedAtMs: 9_000, seed: 8 });
     for (let i = 0; i < 20; i += 1) apply({ type: 'model-drop', model: dropped });
-    assert.equal(tables.models.dropped.length, 16);
-    assert.deepEqual(tables.models.dropped[0], dropped);
-    assert.equal(tables.models.lastTraining()?.trainedAtMs, 9_000);
-    assert.equal(tables.models.current, 20);
+    assert.equal(stateStore.models.dropped.length, 16);
+    assert.deepEqual(stateStore.models.dropped[0], dropped);
+    assert.equal(stateStore.models.lastTraining()?.trainedAtMs, 9_000);
+    assert.equal(stateStore.models.current, 20);
   });
 
   test('they are part of the fingerprint, and of what a reset forgets', () => {
-    const { tables, apply } = tablesWithTask();
-    const before = tables.fingerprint();
+    const { stateStore, apply } = stateWithTask();
+    const before = stateStore.fingerprint();
     apply({ type: 'model-put', model: candidate() });
-    assert.notEqual(tables.fingerprint(), before);
-    tables.reset();
-    assert.equal(tables.fingerprint(), new Tables().fingerprint());
-    assert.equal(tables.models.current, 0);
+    assert.notEqual(stateStore.fingerprint(), before);
+    stateStore.reset();
+    assert.equal(stateStore.fingerprint(), new StateStore().fingerprint());
+    assert.equal(stateStore.models.current, 0);
   });
 });
 
@@ -397,11 +397,11 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
 test('whatever the commands: a result is recorded at most once and never replaced', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), (commands) => {
-      const { tables, apply } = tablesWithTask();
+      const { stateStore, apply } = stateWithTask();
       const over = new Map<string, string>();
       for (const command of commands) {
         apply(command);
-        for (const run of tables.runs()) {
+        for (const run of stateStore.runs()) {
           const known = over.get(run.spec.id);
           if (known !== undefined) assert.equal(JSON.stringify(run), known);
           else if (isTerminal(run)) over.set(run.spec.id, JSON.stringify(run));
@@ -414,7 +414,7 @@ test('whatever the commands: a result is recorded at most once and never replace
 test('the same log gives the same tables', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 40 }), (commands) => {
-      const [left, right] = [new Tables(), new Tables()];
+      const [left, right] = [new StateStore(), new StateStore()];
       for (const [index, command] of [
         { type: 'task-create', task: TASK } as Command,
         ...commands,

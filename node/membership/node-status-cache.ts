@@ -32,7 +32,7 @@ interface Known extends Heard {
   doubted: boolean;
 }
 
-export class CapacityBoard {
+export class NodeStatusCache {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #heard = new Map<NodeId, Known>();
