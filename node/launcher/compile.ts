@@ -1,4 +1,4 @@
-/** Makes the launcher from its sources, when the package is built or, where it came without one, by the node itself. */
+/** Compiles the launcher, when the package is built or on a node for which the package has no usable binary. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
@@ -9,15 +9,15 @@ const run = promisify(execFile);
 
 export const SOURCES = ['launcher.c', 'keeper.c', 'folder.c', 'view.c', 'stage.c', 'network.c'];
 export const HEADERS = ['launcher.h'];
-/** A machine without it links to the C library of its own. */
+/** Static linking is tried first. Without a static C library, the program is linked dynamically. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];
 export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };
 const LIMIT_MS = 60_000;
 
 /**
- * The file appears whole or not at all.
- * @param compiler such as `cc`
- * @throws when it can't be had or refuses
+ * Compiles C files and replaces `output` atomically.
+ * @param compiler a command such as `cc`
+ * @throws if the compiler is missing or fails
  */
 export async function compileProgram(
   compiler: string,

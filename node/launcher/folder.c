@@ -1,4 +1,4 @@
-/* The working directory of a program. Nothing in it is reached by a name that the program could bend. */
+/* Fills and empties the run directory. All access is relative to a descriptor, so the program cannot redirect it. */
 #include "launcher.h"
 
 #include <dirent.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* More than these files the daemon removes, with the rights of their owner. */
+/* A directory with this many entries or more is left to the daemon, which removes it as its owner. */
 #define FEW 64
 
 static void create_entry(int folder, const char *name, const char *content, const char *user) {
@@ -23,7 +23,9 @@ static void create_entry(int folder, const char *name, const char *content, cons
   close(fd);
 }
 
-/* Puts the program's file into the directory, which is the daemon's until then, and gives both to the program. */
+/*
+ * Creates the entries, copies the program's file, and transfers the directory from the daemon to the program's user.
+ */
 void furnish(const struct order *order, int folder) {
   MUST(folder);
   for (char **entry = order->entries; entry[0] != NULL && entry[1] != NULL; entry += 2) create_entry(folder, entry[0], entry[1], order->user);
@@ -33,7 +35,7 @@ void furnish(const struct order *order, int folder) {
   MUST(fstat(from, &found));
   int to = openat(folder, order->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
   MUST(to);
-  /* Where the file system can, both share their blocks. */
+  /* Share the blocks (reflink) if the file system supports it, and copy them otherwise. */
   if (ioctl(to, FICLONE, from) < 0)
     for (off_t left = found.st_size; left > 0;) {
       ssize_t sent = sendfile(to, from, NULL, (size_t)left);
@@ -68,7 +70,7 @@ static int remove_entries(int folder, uid_t owner, int *left) {
   return *left > 0;
 }
 
-/* Whether a few files and directories were all that was in it. Closes the descriptor. */
+/* Empties a directory that has few entries, and returns whether it is now empty. Closes the descriptor. */
 int empty_folder(int folder) {
   struct stat found;
   int left = FEW;

@@ -1,13 +1,13 @@
 /**
- * What the daemon and its launcher say to each other (`launcher.c` has the other end). Each frame is its length, the
- * number of a program, a letter for its kind, and what that brings; whole numbers are little-endian.
+ * The protocol between the daemon and its launcher (`launcher.c` is the other end). A frame consists of its length, a
+ * program id, a letter for its kind, and a body. Integers are little-endian.
  */
 
 import type { ProgramUsage } from '../../protocols/schema/run.ts';
 
-/** In options of bubblewrap, in this order. */
+/** A sandbox's mounts and namespaces as bubblewrap options. `shared` is applied before `own`. */
 export interface View {
-  /** The same array for all programs that have this in common: it is built once for them. */
+  /** Options common to many programs. Pass the same array each time, so that it is encoded only once. */
   readonly shared: readonly string[];
   readonly own: readonly string[];
 }
@@ -15,44 +15,45 @@ export interface View {
 /** A path relative to the run directory, and the content of the file. Null makes it a directory. */
 export type DirectoryEntry = readonly [name: string, content: string | null];
 
-/** One program to start. It has these arguments, this environment and these descriptors, and no others. */
+/** Describes a program to start. It inherits no environment variables or descriptors. */
 export interface ProgramOrder {
-  /** The first is the absolute path of the program. */
+  /** The argument vector. The first element is the absolute path of the program. */
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   /** The run directory. */
   readonly directory: string;
   /** The working directory. @default the run directory */
   readonly cwd?: string;
-  /** What is copied there, to be the program's own with the directory; null: both are already. */
-  readonly file: { readonly source: string; readonly name: string } | null;
-  /** Created in order before `file` is copied, and only then. */
-  readonly entries?: readonly DirectoryEntry[];
-  /** Whether the directory goes when nothing of the program is alive. */
-  readonly isRemoved: boolean;
-  /** Read from its standard input; null: nothing. */
-  readonly input: string | null;
-  /** Kept of each output stream, bytes. */
-  readonly outputLimitBytes: number;
-  /** Whom it becomes; null: the daemon's own user. */
-  readonly user: { readonly uid: number; readonly gid: number } | null;
-  /** CPUs that it is kept to; empty: all. */
-  readonly cpus: readonly number[];
-  /** By the names of prlimit(1): core, fsize, nice, nofile, nproc, rtprio. */
-  readonly limits: ReadonlyMap<string, number>;
-  /** Path of the `cgroup.procs` that it enters. */
-  readonly groupFile: string | null;
-  /** What it sees of the machine; null: all, and no namespaces. */
-  readonly view: View | null;
-  /** What its system calls go through (seccomp(2)); null: nothing. */
-  readonly filter: Uint8Array | null;
-  /** Whether it waits until it is told to go. */
-  readonly isHeld: boolean;
-  /** Whether it makes itself ready and then stops until it is asked, by descriptor 4. Its time begins there. */
-  readonly isWarm: boolean;
   /**
-   * A file that is made for what measures it: its descriptor 4. Only who started it can open that by its name. Null: none.
+   * A file to copy into the run directory. The program's user becomes the owner of both. Null if the directory is
+   * already prepared.
    */
+  readonly file: { readonly source: string; readonly name: string } | null;
+  /** Created in order before `file` is copied. Ignored without `file`. */
+  readonly entries?: readonly DirectoryEntry[];
+  /** Whether to delete the run directory once all processes of the program are dead. */
+  readonly isRemoved: boolean;
+  /** The content of its standard input, or null for none. */
+  readonly input: string | null;
+  /** How many bytes of each output stream are captured. */
+  readonly outputLimitBytes: number;
+  /** The user to run as, or null for the daemon's user. */
+  readonly user: { readonly uid: number; readonly gid: number } | null;
+  /** The CPU affinity. Empty means all CPUs. */
+  readonly cpus: readonly number[];
+  /** Resource limits, named as in prlimit(1): core, fsize, nice, nofile, nproc, rtprio. */
+  readonly limits: ReadonlyMap<string, number>;
+  /** The path of the `cgroup.procs` file to join. */
+  readonly groupFile: string | null;
+  /** The sandbox, or null to run without namespaces. */
+  readonly view: View | null;
+  /** The seccomp(2) filter, or null for none. */
+  readonly filter: Uint8Array | null;
+  /** Whether the exec waits for a `go` frame. */
+  readonly isHeld: boolean;
+  /** Whether the program warms up and then stops until its request is on descriptor 4. It is timed from then. */
+  readonly isWarm: boolean;
+  /** A file to create for a profiler's counts, passed as descriptor 4. Only the daemon's user can open it by name. */
   readonly countsFile: string | null;
   /**
    * Makes it resident. Receives the paths of its pipes for calls, responses, standard output and standard error, which
@@ -61,7 +62,7 @@ export interface ProgramOrder {
   readonly onPipes?: (paths: readonly string[]) => void;
 }
 
-/** What the launcher was at when it failed. */
+/** The step at which a start failed. */
 export type Step = (typeof STEPS)[keyof typeof STEPS];
 
 export interface Refusal {
@@ -70,17 +71,17 @@ export interface Refusal {
   readonly errno: number;
 }
 
-/** How a program ended. Times by CLOCK_MONOTONIC, from just before its exec until it was over. */
+/** How a program ended. Its time is measured by CLOCK_MONOTONIC, from just before the exec until the exit. */
 export interface Ending {
-  /** Whether nothing that it started is alive. */
+  /** Whether all processes that it started are dead. */
   readonly isContained: boolean;
-  /** Whether its directory is gone; what holds more than a few files stays. */
+  /** Whether the run directory was deleted. The launcher leaves a directory that has more than a few files. */
   readonly isRemoved: boolean;
-  /** Whether more was written than is kept. */
+  /** Whether the stream exceeded the output limit. */
   readonly isTruncated: { readonly stdout: boolean; readonly stderr: boolean };
   /** 0..255; 128 + signal number when a signal ended it. */
   readonly exitStatus: number;
-  /** Number of the signal that ended it; 0: none. */
+  /** The number of the signal that ended it, or 0. */
   readonly signal: number;
   readonly executionTimeNs: number;
   readonly usage: ProgramUsage;
@@ -88,9 +89,9 @@ export interface Ending {
 
 export type Answer =
   | { readonly kind: 'version'; readonly version: number }
-  /** What sandboxes have in common could not be built once for all of them (`stage.c`): each is built whole. */
+  /** The mount template (`mount-template.c`) could not be built, so each sandbox is built from scratch. */
   | { readonly kind: 'unstaged'; readonly errno: number }
-  /** It stands ready, in all that was asked for; its next instruction is its exec. */
+  /** The process is fully set up, and only the exec remains. */
   | { readonly kind: 'ready'; readonly id: number; readonly pid: number }
   /** Descriptors of the launcher, whose process id is `pid`. */
   | {
@@ -100,13 +101,13 @@ export type Answer =
       readonly descriptors: readonly number[];
     }
   | { readonly kind: 'begun'; readonly id: number }
-  /** It has made itself ready, and has stopped. */
+  /** A warm program has finished its warm-up and stopped itself. */
   | { readonly kind: 'warm'; readonly id: number }
   | { readonly kind: 'refused'; readonly id: number; readonly refusal: Refusal }
   | { readonly kind: 'stdout' | 'stderr'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
 
-/** Both ends must have the same. */
+/** The protocol version. It must equal VERSION in `launcher.c`. */
 export const VERSION = 9;
 
 const STEPS = {
@@ -122,7 +123,7 @@ const STEPS = {
   e: 'exec',
 } as const;
 
-/** Length, number and kind. */
+/** The size of the length, the program id and the kind. */
 const HEAD_BYTES = 9;
 
 function frame(id: number, kind: string, body: Uint8Array = new Uint8Array()): Buffer {
@@ -133,7 +134,7 @@ function frame(id: number, kind: string, body: Uint8Array = new Uint8Array()): B
   return Buffer.concat([head, body]);
 }
 
-/** A letter, the length of the bytes, these, and a zero, so that they are text where they lie. */
+/** Encodes a letter, the length, the bytes, and a NUL, which lets the launcher use them as a C string in place. */
 function item(letter: string, value: string | Uint8Array): Buffer {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   const head = Buffer.alloc(5);
@@ -142,7 +143,7 @@ function item(letter: string, value: string | Uint8Array): Buffer {
   return Buffer.concat([head, bytes, Buffer.alloc(1)]);
 }
 
-/** Some hundred words, encoded once. */
+/** Caches the encoding of the shared options, which have hundreds of words. */
 const sharedItems = new WeakMap<readonly string[], Buffer>();
 
 function viewItems({ shared, own }: View): Buffer[] {
@@ -152,7 +153,7 @@ function viewItems({ shared, own }: View): Buffer[] {
   return [item('b', String(shared.length)), known, items(own)];
 }
 
-/** What it reads is a frame of its own, before the other: the launcher must not have it in memory when it forks. */
+/** Standard input is sent first, in its own frame, so that the launcher does not have it in memory when it forks. */
 export function startFrames(id: number, order: ProgramOrder): Buffer {
   const { user, groupFile, filter, file } = order;
   const limits = [...order.limits].map(([name, value]) => `${name}=${value}`);
@@ -185,7 +186,7 @@ export function startFrames(id: number, order: ProgramOrder): Buffer {
 
 export const goFrame = (id: number): Buffer => frame(id, 'g');
 
-/** For a program that stands warm: what it is asked, and what it reads from its standard input. */
+/** Sends a warm program its request and standard input, and resumes it. */
 export const askFrames = (id: number, request: string, input: string | null): Buffer =>
   Buffer.concat([
     frame(id, 'r', Buffer.from(request)),
@@ -199,7 +200,7 @@ export const policyFrame = (tids: readonly number[], policy: number, uid: number
   frame(0, 'P', new Uint8Array(Int32Array.from([policy, uid ?? -1, ...tids]).buffer));
 export const killFrame = (id: number): Buffer => frame(id, 'k');
 
-/** Cuts what comes into answers, wherever it was broken. */
+/** Parses the launcher's byte stream into messages. A chunk may end anywhere in a frame. */
 export class AnswerReader {
   #rest: Buffer = Buffer.alloc(0);
 
@@ -212,7 +213,7 @@ export class AnswerReader {
       answers.push(decode(bytes.subarray(4, end)));
       bytes = bytes.subarray(end);
     }
-    // A copy: the chunk may be a large one.
+    // Copy the remainder, so that it does not keep a large chunk in memory.
     this.#rest = Buffer.from(bytes);
     return answers;
   }

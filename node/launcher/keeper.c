@@ -1,4 +1,4 @@
-/* The keeper of one program, a fork of the launcher, and what becomes the program. */
+/* The init process of one run, which is a fork of the launcher, and its child up to the exec of the program. */
 #include "launcher.h"
 
 #include <fcntl.h>
@@ -15,13 +15,13 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A keeper and its program share them until the exec. */
+/* Init and its child share these variables until the exec. */
 enum step step;
 static int64_t started_ns;
 static int is_refused;
 static volatile pid_t program;
 static volatile sig_atomic_t is_killed;
-/* A warm one until it is told to go. */
+/* True while a warm program is stopped and waits for its request. */
 static volatile sig_atomic_t is_waiting;
 static int has_namespace;
 
@@ -71,14 +71,14 @@ static void set_limits(char *text) {
 }
 
 static void pin(char *text) {
-  static cpu_set_t cpus[16]; /* 16,384 of them */
+  static cpu_set_t cpus[16]; /* enough for 16,384 CPUs */
   size_t size = sizeof cpus;
   CPU_ZERO_S(size, cpus);
   for (char *rest = text, *item; (item = strsep(&rest, ",")) != NULL;) CPU_SET_S(strtoul(item, NULL, 10), size, cpus);
   MUST(sched_setaffinity(0, size, cpus));
 }
 
-/* The calls themselves: the C library would tell other threads, and there are none. */
+/* Uses raw system calls: the C library's wrappers would try to synchronize other threads, and there are none. */
 static void become(const char *user, int drops) {
   if (drops) {
     for (unsigned long capability = 0; prctl(PR_CAPBSET_DROP, capability, 0, 0, 0) == 0;) capability++;
@@ -100,14 +100,17 @@ static void become(const char *user, int drops) {
 
 static int group_fd = -1;
 
-/* Becomes the program. Memory is the keeper's until the exec, which the keeper waits for (vfork(2)). */
+/* Runs in the child and ends in the exec. Until then it shares the memory of init, which is suspended (vfork(2)). */
 static int start_program(void *argument) {
   struct order *order = argument;
   for (size_t i = 0; i < sizeof IGNORED / sizeof *IGNORED; i++) signal(IGNORED[i], SIG_DFL);
   setsid();
   step = GROUP;
   if (group_fd >= 0) MUST(write(group_fd, "0", 1));
-  /* Only now: with the nsdelegate mount option, a process cannot join a group outside its cgroup namespace. */
+  /*
+   * Unshare only after joining: with the nsdelegate mount option, a process cannot join a cgroup outside its cgroup
+   * namespace.
+   */
   if (has_word(order->view, "--unshare-cgroup-try")) (void)unshare(CLONE_NEWCGROUP);
   step = CPUS;
   if (order->cpus != NULL) pin(order->cpus);
@@ -142,7 +145,7 @@ static void on_terminate(int number) {
   errno = saved;
 }
 
-/* Its time begins here, whatever it did before. */
+/* Resumes a warm program. Its execution time starts now and excludes the warm-up. */
 static void on_go(int number) {
   (void)number;
   if (!is_waiting) return;
@@ -153,7 +156,7 @@ static void on_go(int number) {
 
 static void on_alarm(int number) { (void)number; }
 
-/* Kills the children that this process has now; false when it can't be told which they are. */
+/* Kills the current children of this process. Returns false if they cannot be listed. */
 static int kill_children(void) {
   static char text[65536];
   if (!read_text("/proc/thread-self/children", text, sizeof text)) return 0;
@@ -164,7 +167,10 @@ static int kill_children(void) {
   return 1;
 }
 
-/* Whether nothing is left. Who has lost its parent becomes a child of this process, so that its turn comes. */
+/*
+ * Kills all descendants and returns whether none is left. Orphans are reparented to this process, so a later round of
+ * the loop kills them.
+ */
 static int end_everything(void) {
   int64_t deadline = now_ns() + GIVE_UP_SECONDS * 1000000000LL;
   alarm(GIVE_UP_SECONDS);
@@ -196,12 +202,12 @@ _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid) {
   if (order->group != NULL) MUST(group_fd = open(order->group, O_WRONLY | O_CLOEXEC));
   step = NAMESPACES;
   if (namespaces & CLONE_NEWUSER) map_user(uid, gid);
-  /* By the names that it has outside; what is in it can be removed by its descriptor. */
+  /* Open the run directory before the mounts change. The descriptor is used to empty it at the end. */
   step = FOLDER;
   int folder = open(order->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (order->file != NULL) furnish(order, folder);
   isolate(order, namespaces);
-  /* Of the same user as the program it may be; what it has in memory is nobody else's. */
+  /* Init may have the same uid as the program, which must not be able to read its memory. */
   prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   static char stack[65536] __attribute__((aligned(16)));
   step = FORK;
@@ -211,7 +217,7 @@ _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid) {
   tell((struct note){.kind = 's'});
   for (int fd = 0; fd < CHANNEL; fd++) close(fd);
   struct note note = {.kind = 'z'};
-  /* `before`: what a warm program had used when it was ready. */
+  /* `before` is the resource usage of a warm program at the end of its warm-up. */
   struct rusage use = {0}, before = {0};
   int is_warming = order->is_warm != NULL;
   for (;;) {

@@ -1,4 +1,4 @@
-/** What is kept of an output stream, bit by bit as it comes. */
+/** Collects the captured chunks of an output stream. */
 export class KeptOutput {
   #chunks: Uint8Array[] = [];
 
@@ -6,7 +6,7 @@ export class KeptOutput {
     this.#chunks.push(bytes);
   }
 
-  /** From byte `offset` on; a view, not a copy. */
+  /** Returns the bytes from `offset` on, as a view and not a copy. */
   from(offset: number): Uint8Array {
     const [first] = this.#chunks;
     const whole = this.#chunks.length === 1 && first !== undefined ? first : Buffer.concat(this.#chunks);

@@ -1,18 +1,20 @@
 /*
- * Starts programs for the daemon, which is too large to fork and too busy to wait. One small process stands beside the
- * daemon and speaks with it on descriptor 3, in frames (frames.ts has the other end):
+ * Starts programs for the daemon, which is too large to fork quickly and too busy to wait for children. The daemon runs
+ * one launcher and exchanges frames with it on descriptor 3 (frames.ts is the other end):
  *
- *     length (4 bytes, of the rest), id of the run (4 bytes), kind (1 byte), and of each kind what `struct` or comment say
+ *     length of the rest (4 bytes), run id (4 bytes), kind (1 byte), a body that depends on the kind
  *
- * Each program has a keeper: a fork of this process that makes its namespaces, starts it, waits for it, and leaves
- * nothing of it alive. In a sandbox the keeper is the first process of a pid namespace; without one it is a subreaper
- * (prctl(2)), to which all come whose parents have ended. So nothing of a run escapes, and nobody has to look for it.
+ * Each program has an init process: a fork of the launcher that sets up the sandbox, starts the program, waits for it,
+ * and kills whatever it leaves behind. In a sandbox, init is pid 1 of a pid namespace. Otherwise it is a subreaper
+ * (prctl(2)), which adopts orphans. No process can therefore escape its run, and the daemon need not search for any.
  *
- *     daemon ─ launcher ─┬ keeper ─ program ─ …
- *                        └ keeper ─ program ─ …
+ *     daemon ─ launcher ─┬ init ─ program ─ …
+ *                        └ init ─ program ─ …
  *
- * Nothing here outlives the daemon: the launcher reads the end of descriptor 3, and keepers and programs die with their
- * parents.
+ * Nothing here outlives the daemon: the launcher exits when descriptor 3 closes, and init processes and programs die
+ * with their parents.
+ *
+ * This file has the event loop. start.c starts a run, runs.c follows it to its end, and init.c is its init process.
  */
 #include "launcher.h"
 
@@ -31,11 +33,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Both ends must have the same. */
+/* The protocol version. It must equal VERSION in frames.ts. */
 #define VERSION 9
 #define MAX_FRAME (4 << 20)
 #define MAX_WORDS 65536
-/* At those that are about to end. */
+/* How often to poll for init processes that are about to exit. */
 #define LOOK_AGAIN_MS 20
 #define OUT_OF_THE_WAY 16
 #ifndef SYS_close_range
@@ -44,8 +46,8 @@
 
 struct run;
 struct source {
-  struct run *run; /* null: the daemon */
-  int fd;          /* -1: at its end */
+  struct run *run; /* null for the daemon's socket */
+  int fd;          /* -1 after the end of the stream */
 };
 
 struct run {
@@ -54,18 +56,18 @@ struct run {
   pid_t keeper;
   struct source notes, output[2];
   pid_t drainers[2];
-  uint64_t left[2]; /* of the output that is kept, bytes */
-  char *folder;           /* its working directory, when that is to go */
-  int input, request;     /* of a program that waits warm, to be written when there is one; else -1 */
+  uint64_t left[2]; /* how many more bytes of each stream are forwarded */
+  char *folder;           /* the run directory, if it is to be deleted */
+  int input, request;     /* a warm program's stdin and request, written when the request arrives; otherwise -1 */
   int is_killed, is_over;
-  int is_alone, network;  /* it has a network to itself, and here that is, once it is known; else -1 */
+  int is_alone, network;  /* whether it has a private network namespace, and its descriptor (-1 until known) */
   struct note refusal;
   struct ending ending;
 };
 
 static struct run *runs;
 static int events;
-/* What the next program reads; -1: /dev/null. */
+/* The standard input of the next program to start, or -1 for /dev/null. */
 static int input = -1;
 
 static void stop(struct run *run) {
@@ -79,17 +81,17 @@ static void terminate(const struct run *run) {
   if (run->notes.fd >= 0) kill(run->keeper, ORDER_TO_TERMINATE);
 }
 
-/* Ends all, and then itself. */
+/* Kills all programs and exits. */
 static _Noreturn void leave(void) {
   for (struct run *run = runs; run != NULL; run = run->next) stop(run);
-  /* By its signal, if need be. */
+  /* SIGALRM ends this process if a child does not exit. */
   alarm(GIVE_UP_SECONDS + 1);
   while (wait(NULL) > 0) {
   }
   _exit(0);
 }
 
-/* It always reads. */
+/* Blocks until the frame is sent. This cannot deadlock, because the daemon always reads. */
 void answer(uint32_t id, char kind, const void *body, size_t length) {
   uint32_t rest = (uint32_t)(5 + length);
   char head[9];
@@ -123,7 +125,9 @@ static void watch(struct source *source) {
   epoll_ctl(events, EPOLL_CTL_ADD, source->fd, &event);
 }
 
-/* Told to the kernel before: forks may have the same file open, and it would go on to tell of it. */
+/*
+ * Removes the descriptor from epoll first: a fork may still have the file open, so events would continue after close.
+ */
 static void end_source(struct source *source) {
   if (source->fd < 0) return;
   epoll_ctl(events, EPOLL_CTL_DEL, source->fd, NULL);
@@ -131,7 +135,7 @@ static void end_source(struct source *source) {
   source->fd = -1;
 }
 
-/* Once its keeper is gone and its output is at the end. */
+/* Sends the run's result, once init has closed its socket and both output streams have ended. */
 static void conclude(struct run *run) {
   if (run->notes.fd >= 0 || run->is_over) return;
   for (int i = 0; i < 2; i++) {
@@ -175,7 +179,7 @@ static void read_note(struct run *run) {
   struct iovec part = {&note, sizeof note};
   struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
   ssize_t length = recvmsg(run->notes.fd, &message, MSG_CMSG_CLOEXEC);
-  /* Reset: it ended without having read an order; what it said before is still to come. */
+  /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
   if (length <= 0) {
     end_source(&run->notes);
@@ -191,7 +195,7 @@ static void read_note(struct run *run) {
   }
   if (note.kind != 'h') return;
   if (run->is_alone && run->network < 0) run->network = open_network(run->keeper);
-  /* Whatever number it has in its own namespace, the kernel gives the one that it has in ours (unix(7)). */
+  /* The kernel translates the sender's pid into our pid namespace (unix(7)). */
   struct cmsghdr *header = CMSG_FIRSTHDR(&message);
   struct ucred sender = {0};
   if (header != NULL && header->cmsg_type == SCM_CREDENTIALS) memcpy(&sender, CMSG_DATA(header), sizeof sender);
@@ -199,7 +203,7 @@ static void read_note(struct run *run) {
   if (run->is_killed) stop(run);
 }
 
-/* Reads what nobody keeps, in a process of its own: programs may write far more than we have time for. */
+/* Discards output beyond the limit in a separate process, so that a flood of output cannot stall the event loop. */
 static pid_t drain(int fd) {
   pid_t pid = fork();
   if (pid != 0) return pid;
@@ -228,13 +232,13 @@ static void read_output(struct run *run, int stream) {
   if (kept == (uint64_t)length || run->drainers[stream] != 0) return;
   run->ending.truncated |= (uint8_t)(1 << stream);
   run->drainers[stream] = drain(source->fd);
-  /* Without room for another process it is read here. */
+  /* If the fork failed, the event loop keeps reading the stream. */
   if (run->drainers[stream] > 0) end_source(source);
 }
 
 /*
- * The items of a frame: a letter that names it, the length of its bytes (4 bytes), these, and a zero that isn't counted.
- * The next item with this letter from `*at` on; null: there is none.
+ * Returns the next item with this letter from `*at` on, or null. An item consists of a letter, a 4-byte length, that
+ * many bytes, and a NUL that the length does not count.
  */
 static char *next_item(char letter, char **at, char *end, uint32_t *length) {
   while (end - *at >= 6) {
@@ -252,7 +256,10 @@ static char *item_of(char letter, char *frame, char *end) {
   return next_item(letter, &frame, end, &length);
 }
 
-/* All items with this letter, and a null after them; null when there is no room. */
+/*
+ * Returns all items with this letter as a null-terminated array, or null if there are too many. The arrays share one
+ * buffer, which the letter `a` resets.
+ */
 static char **items_of(char letter, char *frame, char *end) {
   static char *words[MAX_WORDS];
   static size_t used;
@@ -317,10 +324,13 @@ int give(int fd, const char *user) {
   return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
 }
 
-/* In the keeper: descriptors 0 to 2 of the program, the channel, the request or the counts, the resident pipes, and no other. */
+/*
+ * Runs in the new init process. Moves each of `descriptors` to the number that is its index (standard streams, control
+ * socket, request or counts file, resident pipes), puts the namespaces after them, and closes the rest.
+ */
 static _Noreturn void begin_keeper(struct order *order, int *descriptors, int flags, uid_t uid, gid_t gid) {
   int last = descriptors[RESPONSES] >= 0 ? RESPONSES : descriptors[REQUEST] >= 0 ? REQUEST : CHANNEL;
-  /* By way of numbers that none of them has. */
+  /* Move descriptors to high numbers first, so that dup2 overwrites none that is still needed. */
   int *const namespaces[] = {&order->stage, &order->network};
   for (int i = 0; i < 2; i++)
     if (*namespaces[i] >= 0) *namespaces[i] = fcntl(*namespaces[i], F_DUPFD, OUT_OF_THE_WAY);
@@ -342,10 +352,10 @@ static void close_all(const int *descriptors, int count) {
     if (descriptors[i] >= 0) close(descriptors[i]);
 }
 
-/* In memory, and without a name. */
+/* Creates an anonymous in-memory file. */
 static int make_file(void) { return memfd_create("input", MFD_CLOEXEC); }
 
-/* Who has it open reads from its beginning. */
+/* Writes without moving the shared file offset, so that the program reads from the start. */
 static void fill(int fd, const char *from, const char *end) {
   for (off_t at = 0; fd >= 0 && from + at < end;) {
     ssize_t written = pwrite(fd, from + at, (size_t)(end - from) - (size_t)at, at);
@@ -371,12 +381,12 @@ static void start(uint32_t id, char *frame, char *end) {
                  socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0 && pipe2(pipes[0], O_CLOEXEC) == 0 &&
                  pipe2(pipes[1], O_CLOEXEC) == 0 && setsockopt(channel[0], SOL_SOCKET, SO_PASSCRED, &yes, sizeof yes) == 0;
   if (is_ready) {
-    /* Its user may open them by name. */
+    /* The program must own these to reopen them by name, as in /dev/stdout. */
     if (input >= 0) give(input, order.user);
     if (order.is_warm != NULL) give(request, order.user);
     for (int i = 0; i < 2; i++) give(pipes[i][1], order.user);
     int flags = namespaces_of(order.view);
-    /* From a user namespace nobody may enter what was made outside of it. */
+    /* A process in a new user namespace cannot enter namespaces that were created outside it. */
     if (!(flags & CLONE_NEWUSER)) {
       if ((flags & CLONE_NEWNS) && order.shared > 0) order.stage = stage_for(&order);
       if (order.stage >= 0) flags &= ~CLONE_NEWNS;
@@ -400,7 +410,7 @@ static void start(uint32_t id, char *frame, char *end) {
   }
   char *limit = item_of('o', frame, end);
   uint64_t kept = limit == NULL ? 0 : strtoull(limit, NULL, 10);
-  /* Until its keeper says more: killed, and who knows what it left. */
+  /* Until init reports otherwise, assume that the program was killed and may have left processes behind. */
   *run = (struct run){
       .next = runs,
       .id = id,
@@ -418,8 +428,10 @@ static void start(uint32_t id, char *frame, char *end) {
   runs = run;
   watch(&run->notes);
   if (order.is_resident != NULL) {
-    /* Node cannot receive descriptors, so it opens these through /proc. They stay open until its frame `c`, even if the
-       program ends first: their numbers must not pass to another program. */
+    /*
+     * Node cannot receive descriptors, so it opens these through /proc. They stay open until its `c` frame, even if
+     * the program ends first, so that their numbers are not reused for another program.
+     */
     int32_t ends[] = {getpid(), calls[1], responses[0], pipes[0][0], pipes[1][0]};
     run->output[0].fd = run->output[1].fd = -1;
     return answer(id, 'p', ends, sizeof ends);
@@ -428,7 +440,7 @@ static void start(uint32_t id, char *frame, char *end) {
   watch(&run->output[1]);
 }
 
-/* False at the end of the stream. */
+/* Reads exactly `length` bytes from the daemon. Returns false at the end of the stream. */
 static int read_all(void *buffer, size_t length) {
   for (size_t done = 0; done < length;) {
     ssize_t count = read(CHANNEL, (char *)buffer + done, length - done);
@@ -439,7 +451,7 @@ static int read_all(void *buffer, size_t length) {
   return 1;
 }
 
-/* Of a program that waits warm: what it reads and what it is asked stand ready. */
+/* Releases a held program, or resumes a warm one whose input and request have been written. */
 static void go(struct run *run) {
   if (run->request < 0) {
     if (run->notes.fd >= 0) (void)!send(run->notes.fd, "g", 1, MSG_NOSIGNAL);
@@ -451,8 +463,9 @@ static void go(struct run *run) {
 }
 
 /*
- * A scheduling policy, the effective user that sets it (-1: ours), and threads; four bytes each. A fork takes on that
- * user, because a change here would close our descriptors in /proc to the daemon. That user cannot signal the fork.
+ * Handles a `P` frame: a scheduling policy, the effective uid that sets it (-1 for ours), and thread ids, 4 bytes
+ * each. A fork switches to that uid, because switching here would deny the daemon access to our descriptors in /proc.
+ * That user cannot signal the fork.
  */
 static void set_policy(const char *body, const char *end) {
   int32_t policy, uid, thread;
@@ -473,7 +486,7 @@ static void set_policy(const char *body, const char *end) {
 static void read_request(void) {
   uint32_t length, id;
   if (!read_all(&length, sizeof length) || length < 5 || length > MAX_FRAME) leave();
-  /* Given back at once: what this process has in memory its programs have for a moment. */
+  /* Unmapped right after use, because each new process briefly shares this process's memory. */
   char *frame = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (frame == MAP_FAILED || !read_all(frame, length)) leave();
   memcpy(&id, frame, sizeof id);
@@ -505,8 +518,9 @@ static void read_request(void) {
 }
 
 /*
- * After all events that were told at once: some may be of a run that is over by now. Its keeper may still be about to end:
- * the kernel takes its namespaces apart first, for which nobody has to wait. Whether there are such.
+ * Frees finished runs. Call it only between batches of epoll events, which may still point to such a run. An init
+ * process exits slowly, because the kernel first tears down its namespaces, so this does not wait for it. Returns
+ * whether any is still exiting.
  */
 static int forget_those_over(void) {
   int are_ending = 0;

@@ -1,4 +1,4 @@
-/* What the files of the launcher share; launcher.c says what it is. */
+/* Declarations shared by the launcher's source files. See launcher.c for an overview. */
 #ifndef FSCHED_LAUNCHER_H
 #define FSCHED_LAUNCHER_H
 #define _GNU_SOURCE
@@ -8,71 +8,71 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The daemon is at the other end; in a keeper and its program it is the launcher. */
+/* The control socket. In the launcher it leads to the daemon; in init and its program, to the launcher. */
 #define CHANNEL 3
-/* Orders a keeper to end its program; blocked until it can hear it. */
+/* Makes init kill its program. The three signals stay blocked until init has installed its handlers. */
 #define ORDER_TO_END SIGUSR1
-/* Has a program that stands warm go on. */
+/* Makes init resume a warm program. */
 #define ORDER_TO_GO SIGUSR2
-/* Makes a keeper send SIGTERM to its program. */
+/* Makes init send SIGTERM to its program. */
 #define ORDER_TO_TERMINATE SIGPWR
-/* Where a warm program finds what it is asked, once it goes on. */
+/* A warm program reads its request from this descriptor when it resumes. */
 #define REQUEST 4
 /* A resident program reads calls from the first, and writes responses to the second. */
 #define CALLS 5
 #define RESPONSES 6
-/* Processes that no signal ends, because they wait in the kernel, are given up after so long. */
+/* How long to wait for killed processes, which may be stuck in an uninterruptible sleep. */
 #define GIVE_UP_SECONDS 5
 
-/* What a keeper or its program tells the launcher. */
+/* A message from init or its program to the launcher. */
 struct note {
-  char kind; /* h: the program stands ready; s: it has begun; x: it could not; w: it stands warm; z: it is over */
-  char step; /* x: what failed */
-  char is_contained; /* z: nothing of it is alive */
-  char is_emptied;   /* z: nor is anything in its working directory */
-  char is_unused;    /* z: nor was anything sent over its network */
-  int32_t code; /* x: errno; z: as wait(2) gives it */
-  int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC: just before the exec, and as soon as the program itself was over */
+  char kind; /* h: ready to exec; s: started; x: failed to start; w: warmed up and stopped; z: exited */
+  char step; /* x: the step that failed */
+  char is_contained; /* z: all its processes are dead */
+  char is_emptied;   /* z: the run directory is empty */
+  char is_unused;    /* z: nothing was sent in its network namespace */
+  int32_t code; /* x: errno; z: the status from wait(2) */
+  int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC, just before the exec and when the main process exited */
   int64_t user_ns, system_ns, minor_faults, peak_bytes;
 };
 
-/* The same for the daemon; little-endian, as all machines that we run on. */
+/* The body of the daemon's `z` frame. It is little-endian, like every supported architecture. */
 struct __attribute__((packed)) ending {
-  uint8_t is_contained, is_removed; /* is_removed: its working directory */
-  uint8_t truncated;                /* 1 for stdout, 2 for stderr */
+  uint8_t is_contained, is_removed; /* is_removed: the run directory was deleted */
+  uint8_t truncated;                /* bit mask: 1 for stdout, 2 for stderr */
   uint8_t status, signal;
   int64_t started_ns, ended_ns, user_ns, system_ns, minor_faults, peak_bytes;
 };
 
 enum step { FORK = 'f', GROUP = 'g', NAMESPACES = 'n', FOLDER = 'd', VIEW = 'v', CPUS = 'c', LIMITS = 'l', USER = 'u', KILLED = 'k', EXEC = 'e' };
 
-/* A program to start. All that is pointed to lies in its frame; null: not wanted. */
+/* Describes a program to start. The strings point into the frame. Absent options and flags are null. */
 struct order {
   char **arguments, **environment;
-  char **view; /* options of bubblewrap */
-  int shared;  /* as many words of it are the same for all programs */
-  int stage;   /* a namespace of mounts in which these are built; -1: none */
-  int network; /* a namespace that is there already; -1: none */
+  char **view; /* the sandbox's mounts and namespaces, as bubblewrap options */
+  int shared;  /* the number of leading words of `view` that are the same for all programs */
+  int stage;   /* a mount namespace with the shared mounts already in place, or -1 */
+  int network; /* an existing network namespace to enter, or -1 */
   char *directory;
-  char *cwd;         /* its working directory, if that is not `directory` itself */
-  char *file, *name; /* its file, and what that is called in the directory, where it isn't yet */
+  char *cwd;         /* the working directory, if it differs from the run directory */
+  char *file, *name; /* a file to copy into the run directory, and the name of the copy */
   char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
-  char *counts;      /* a file that is made, and that it can write to by its descriptor REQUEST alone */
-  char *is_removed;  /* the directory, at the end */
-  char *group;   /* path of its cgroup.procs */
+  char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
+  char *is_removed;  /* delete the run directory at the end */
+  char *group;   /* the path of the cgroup.procs file to join */
   char *user;    /* UID:GID */
   char *cpus;    /* 0,1,... */
   char *limits;  /* nofile=1024,... */
-  char *is_held; /* until the daemon says go */
-  char *is_warm; /* stops itself when it has made all ready, and then waits for a request */
-  char *is_resident; /* has CALLS and RESPONSES, and the daemon reads its output directly */
+  char *is_held; /* wait for the daemon's `g` frame before the exec */
+  char *is_warm; /* the program stops itself after warming up, and resumes when it has a request */
+  char *is_resident; /* the program gets CALLS_FD and RESPONSES_FD, and the daemon reads its output directly */
   struct sock_fprog filter;
 };
 
-/* keeper.c: makes its namespaces, starts the program, waits for it, and leaves nothing of it alive. */
+/* init.c: sets up the sandbox, starts the program, waits for it, and kills whatever it leaves behind. */
 _Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid);
 
-/* view.c: what a program sees of the machine, once the keeper has its namespaces. */
+/* mounts.c: builds the sandbox inside the namespaces of init. */
 void map_user(uid_t uid, gid_t gid);
 void isolate(const struct order *order, int namespaces);
 void detach_scratch(const struct order *order, int namespaces);
@@ -80,21 +80,21 @@ void build_root(char *const *view);
 extern int is_stage;
 int has_word(char *const *words, const char *word);
 
-/* launcher.c: to the daemon, of this program; 0: of none. */
+/* channel.c: sends a frame to the daemon. `id` identifies the run; 0 means no particular run. */
 void answer(uint32_t id, char kind, const void *body, size_t length);
 
-/* stage.c: what is the same for all programs. */
+/* mount-template.c: caches the mounts that all sandboxes share. */
 int stage_for(const struct order *order);
 int end_of_stage_ms(void);
 
-/* network.c: the one that a program has to itself, by a descriptor; -1: none. */
+/* network.c: pools private network namespaces. Each is held by a descriptor; -1 means none. */
 int take_network(void);
 void give_network(int fd);
 int open_network(pid_t keeper);
 void raise_loopback(void);
 int is_network_unused(void);
 
-/* folder.c: the working directory of a program. */
+/* run-directory.c: fills and empties the run directory. */
 void furnish(const struct order *order, int folder);
 int empty_folder(int folder);
 
@@ -103,19 +103,19 @@ void tell(struct note note);
 /* CLOCK_MONOTONIC. */
 int64_t now_ns(void);
 
-/* The beginning of a small file; false when it can't be read. */
+/* Reads up to `size` - 1 bytes of a file as a string. Returns false if it cannot be read. */
 int read_text(const char *path, char *text, size_t size);
 
-/* Tells the launcher that the program could not be started, by the step that it is in and errno. */
+/* Reports the current `step` and errno to the launcher as a failed start, and exits. */
 _Noreturn void refuse(void);
 
-/* Gives a file to the program's user, if it has one. */
+/* Makes `user` (UID:GID) the owner of a file. Does nothing if `user` is null. */
 int give(int fd, const char *user);
 extern enum step step;
 
 /*
- * A service that is stopped has all of its processes told so. The daemon decides what that means for programs, which have
- * these signals as ever.
+ * A service manager signals every process of a service that it stops. The launcher and init ignore these signals, so
+ * that the daemon decides what happens to programs. Programs get the default handlers.
  */
 static const int IGNORED[] = {SIGTERM, SIGINT, SIGHUP};
 

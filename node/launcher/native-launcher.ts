@@ -1,4 +1,4 @@
-/** The daemon's end of `launcher.c`: a small process that starts programs, so that the daemon needn't fork itself. */
+/** The client of `launcher.c`, a small process that starts programs so that the daemon need not fork. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
@@ -23,13 +23,13 @@ import {
 } from './frames.ts';
 import { KeptOutput } from './kept-output.ts';
 
-/** Its descriptor of the same number is ours. */
+/** The launcher's descriptor for the socket to the daemon. */
 const CHANNEL = 3;
 
-/** An answer that is of one program. */
+/** A message that concerns one program. */
 type OfProgram = Exclude<Answer, { kind: 'version' | 'unstaged' }>;
 
-/** A program of the launcher, from the order to its end. */
+/** A handle for a program that the launcher starts. */
 export class NativeProgram {
   readonly stdout = new KeptOutput();
   readonly stderr = new KeptOutput();
@@ -47,37 +47,37 @@ export class NativeProgram {
     this.#say = say;
   }
 
-  /** Its number, once nothing is left to do but its exec. */
+  /** Resolves with the pid once only the exec remains. */
   get ready(): Promise<Outcome<number, Refusal>> {
     return this.#ready.promise;
   }
 
-  /** Once its first instruction is its own. */
+  /** Resolves after the exec. */
   get begun(): Promise<Outcome<void, Refusal>> {
     return this.#begun.promise;
   }
 
-  /** Whether it has made itself ready, for one that is to; false: it ended before. */
+  /** Resolves with true when a warm program has warmed up, or with false if it ends first. */
   get warmed(): Promise<boolean> {
     return this.#warmed.promise;
   }
 
-  /** Null: the launcher itself ended, and nobody knows what became of it. Pending for ever when it was refused. */
+  /** Resolves with null if the launcher exited and the outcome is unknown. Never settles after a failed start. */
   get ended(): Promise<Ending | null> {
     return this.#ended.promise;
   }
 
-  /** For one that is held. */
+  /** Lets a held program exec. */
   go(): void {
     this.#say(goFrame(this.#id));
   }
 
-  /** For one that stands warm. */
+  /** Resumes a warm program with its request. */
   ask(request: string, input: string | null): void {
     this.#say(askFrames(this.#id, request, input));
   }
 
-  /** Ends it with all that it started; one that hasn't begun is refused. */
+  /** Kills the program and its descendants. If it has not started yet, the start fails. */
   kill(): void {
     this.#say(killFrame(this.#id));
   }
@@ -99,12 +99,12 @@ export class NativeProgram {
     } else this[answer.kind].append(answer.bytes);
   }
 
-  /** The launcher has ended. */
+  /** Called when the launcher has exited. */
   lose(): void {
     this.#end(null);
   }
 
-  /** Of one that never began somebody killed the keeper. */
+  /** A program ends without having started if its init process was killed. That counts as a failed start. */
   #end(ending: Ending | null): void {
     this.#refuse({ step: 'fork', errno: 0 });
     this.#ended.resolve(ending);
@@ -127,23 +127,23 @@ export class NativeLauncher implements AsyncDisposable {
   #trouble: string | null = null;
   #slowness: string | null = null;
 
-  /** @param path of the program */
+  /** @param path the launcher's executable */
   constructor(path: string, logger: Logger) {
     this.path = path;
     this.#logger = logger;
   }
 
-  /** Why no program can be started now; null: it can, as far as is known. */
+  /** Why no program can be started, or null if no problem is known. */
   get trouble(): string | null {
     return this.#trouble;
   }
 
-  /** Why sandboxes take longer to build than they need to; null: they don't, or there was none yet. */
+  /** Why sandboxes are slow to build. Null if they are not, or if none has been built yet. */
   get slowness(): string | null {
     return this.#slowness;
   }
 
-  /** Starts it, if it doesn't stand yet or any more. The failure says why it can't be had. */
+  /** Starts the launcher unless it is running. A failure gives the reason. */
   async open(): Promise<Outcome<void, string>> {
     const helper = await this.#connect();
     return helper.ok ? succeed(undefined) : helper;
@@ -168,8 +168,8 @@ export class NativeLauncher implements AsyncDisposable {
   }
 
   /**
-   * Whether a program ends well that reads nothing, and of which nothing is kept. Null: it ran, and ended otherwise, or
-   * the launcher is gone.
+   * Runs a test program without input or output, and succeeds if it exits with 0. The error is null if it exited
+   * otherwise or the launcher is gone.
    */
   async tries(
     isolated: Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
@@ -194,7 +194,7 @@ export class NativeLauncher implements AsyncDisposable {
     if (channel?.writable) channel.write(policyFrame(tids, policy, uid));
   }
 
-  /** Ends it with all its programs. */
+  /** Stops the launcher and all its programs. */
   async [Symbol.asyncDispose](): Promise<void> {
     const helper = await this.#helper;
     const child = this.#child;
@@ -214,7 +214,7 @@ export class NativeLauncher implements AsyncDisposable {
   }
 
   async #begin(): Promise<Outcome<Duplex, string>> {
-    // In a session of its own: a Ctrl-C at our terminal is not for programs.
+    // Use a new session, so that Ctrl-C in the daemon's terminal does not reach the programs.
     const options = {
       cwd: '/',
       env: {},
@@ -235,7 +235,7 @@ export class NativeLauncher implements AsyncDisposable {
         else this.#hear(answer);
       }
     });
-    // After the last that it said.
+    // `close` follows the last message, whereas the child's `exit` may precede it.
     channel.once('close', () => {
       greeting.resolve(null);
       this.#lose(child);
@@ -249,7 +249,7 @@ export class NativeLauncher implements AsyncDisposable {
     return fail(version === null ? `${this.path} doesn't run here` : `${this.path} has a different version`);
   }
 
-  /** It tries again all the time: told once. */
+  /** Warns only once, although the launcher keeps retrying the template. */
   #slowDown(errno: number): void {
     if (this.#slowness !== null) return;
     this.#slowness = `each sandbox is built from scratch, which takes a few milliseconds, because the shared mount template is unavailable (${getSystemErrorMessage(-errno)})`;

@@ -1,7 +1,7 @@
 /*
- * The network of a sandbox: a loopback device, and nobody to talk to. The kernel needs a millisecond and more to make one,
- * and takes them apart one by one, so that of a program which sent nothing over it is given to another. Nothing can be
- * left there then: only the loopback device would have carried it, and it counts.
+ * A sandbox's network namespace has only a loopback device. The kernel takes a millisecond or more to create one and
+ * destroys them serially, so a namespace is reused if its program sent nothing. Such a program cannot have left data
+ * behind: only the loopback device could have carried it, and its counters would show that.
  */
 #include "launcher.h"
 
@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Kept for programs to come. */
+/* The size of the pool of unused namespaces. */
 #define MAX_KEPT 32
 static int kept[MAX_KEPT], count;
 
@@ -26,7 +26,7 @@ void give_network(int fd) {
   else close(fd);
 }
 
-/* Of this keeper. */
+/* Opens the network namespace of an init process. */
 int open_network(pid_t keeper) {
   char name[64];
   snprintf(name, sizeof name, "/proc/%d/ns/net", keeper);
@@ -41,7 +41,7 @@ void raise_loopback(void) {
   close(fd);
 }
 
-/* Whether nothing was ever sent over the network of this process; false also when that can't be told. */
+/* Whether nothing was ever sent in this process's network namespace. False if the counters cannot be read. */
 int is_network_unused(void) {
   char text[4096];
   if (!read_text("/proc/self/net/dev", text, sizeof text)) return 0;

@@ -1,4 +1,4 @@
-/** The launcher of this machine: shipped with the package, or made here once where none of these runs. */
+/** Finds a launcher for this machine: the one in the package, or one compiled here if that does not run. */
 import { createHash } from 'node:crypto';
 import { access, constants, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,15 +13,15 @@ const SHIPPED = fileURLToPath(new URL(isSource ? '../../dist/' : './', import.me
 const SOURCE_FOLDER = fileURLToPath(new URL(isSource ? './' : './launcher/', import.meta.url));
 
 export interface LauncherPlaces {
-  /** Where one is kept that is made here. */
+  /** The directory for a launcher compiled here. */
   readonly folder: string;
-  /** Where those of the package are. @default beside the program */
+  /** The directory of the packaged launchers. @default the directory of the bundle */
   readonly shipped?: string;
   /** @default cc */
   readonly compiler?: string;
 }
 
-/** A launcher that runs here; the failure says why there is none, and what to do. */
+/** Starts a launcher. A failure gives the reason and the remedy. */
 export async function openLauncher(
   { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPlaces,
   logger: Logger,
@@ -42,7 +42,7 @@ async function open(path: string, logger: Logger): Promise<Outcome<NativeLaunche
   return opened.ok ? succeed(launcher) : opened;
 }
 
-/** Path of one that is made of the sources, now or at an earlier start. */
+/** Returns the path of a launcher compiled from the sources, reusing one from an earlier start. */
 async function make(folder: string, compiler: string): Promise<Outcome<string, string>> {
   try {
     const made = join(folder, `launcher-${await digestOfSources()}`);
@@ -59,7 +59,7 @@ function explain(error: unknown, compiler: string): string {
   if (!(error instanceof Error)) return String(error);
   if ('syscall' in error && error.syscall === `spawn ${compiler}`)
     return 'install a C compiler (gcc) and start the node again';
-  // Of a compiler that refuses the first line is what it was asked, and the second its first complaint.
+  // When the compiler fails, the first line is the command and the second is its first error.
   const [first = '', second = ''] = error.message.split('\n');
   return second || first;
 }
@@ -70,7 +70,7 @@ const isExecutable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** Names what is made of them, so that another version makes its own. */
+/** The digest is part of the binary's name, so that changed sources are compiled again. */
 async function digestOfSources(): Promise<string> {
   const hash = createHash('sha256');
   for (const name of [...SOURCES, ...HEADERS]) hash.update(await readFile(join(SOURCE_FOLDER, name)));

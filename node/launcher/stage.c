@@ -1,7 +1,7 @@
 /*
- * Most of a sandbox is the same for all programs, and takes longer to build than they often run. So it is built once, in a
- * namespace of mounts of its own, the stage, of which each program gets a copy (mount_namespaces(7)). What was changed
- * outside since then is seen when the stage is built again.
+ * Most mounts are the same in every sandbox, and setting them up often takes longer than the program runs. They are
+ * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). Later changes
+ * to the host's mounts become visible when the template expires and is rebuilt.
  */
 #include "launcher.h"
 
@@ -18,11 +18,11 @@
 #include <unistd.h>
 
 #define STAGE_MS 30000
-/* Each runtime, with and without network access, has its own stage. */
+/* Each runtime, with and without network access, has its own template. */
 #define MAX_STAGES 8
 static struct stage {
-  int fd; /* -1: it could not be built */
-  char *words; /* null: the slot is free */
+  int fd; /* -1 if the build failed */
+  char *words; /* the cache key; null if the slot is free */
   size_t length;
   int64_t built_ms;
 } stages[MAX_STAGES];
@@ -35,7 +35,10 @@ static void drop(struct stage *stage) {
   *stage = (struct stage){0};
 }
 
-/* Also where no program comes any more: it holds what is mounted. */
+/*
+ * Drops expired templates, and returns the milliseconds until the next expiry, or -1. An idle launcher must call this
+ * too, because a template keeps its file systems mounted.
+ */
 int end_of_stage_ms(void) {
   int next = -1;
   for (struct stage *stage = stages; stage < stages + MAX_STAGES; stage++) {
@@ -47,7 +50,7 @@ int end_of_stage_ms(void) {
   return next;
 }
 
-/* Its words, one after the other with their zeros. */
+/* Concatenates the shared options, with their NULs, and returns the length. A null `into` only measures. */
 static size_t join(const struct order *order, char *into) {
   size_t length = 0;
   for (int i = 0; i < order->shared && order->view[i] != NULL; i++) {
@@ -58,7 +61,7 @@ static size_t join(const struct order *order, char *into) {
   return length;
 }
 
-/* In a process of its own, which is not needed once somebody has the namespace open. */
+/* Builds the template in a child process, which is killed once we hold a descriptor of its namespace. */
 static int build_stage(const struct order *order) {
   int channel[2], fd = -1;
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) < 0) return -1;
@@ -72,7 +75,7 @@ static int build_stage(const struct order *order) {
     step = VIEW;
     int itself = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     build_root(order->view);
-    /* To enter it takes a right more than to build it (CAP_SYS_CHROOT), which a service may be without. */
+    /* Check that it can be entered. That also needs CAP_SYS_CHROOT, which a service may lack. */
     MUST(setns(itself, CLONE_NEWNS));
     tell((struct note){.kind = 'h'});
     for (;;) pause();
@@ -94,7 +97,7 @@ static int build_stage(const struct order *order) {
   return fd;
 }
 
-/* A descriptor of the namespace in which what programs share is built; -1: each has to build it by itself. */
+/* Returns a descriptor of the template for the shared mounts, or -1 if the program must build all its mounts. */
 int stage_for(const struct order *order) {
   end_of_stage_ms();
   size_t length = join(order, NULL);

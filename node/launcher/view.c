@@ -1,6 +1,6 @@
 /*
- * What a program sees of the machine: built by the options of bubblewrap (bwrap(1)) that `sandbox.ts` gives, so that what
- * a sandbox is stands there alone, whoever makes it.
+ * Builds a sandbox's file system from the bubblewrap options (bwrap(1)) that sandbox.ts generates. The sandbox is thus
+ * defined in one place, whether the launcher or bubblewrap builds it.
  */
 #include "launcher.h"
 
@@ -17,7 +17,7 @@
 
 #define MAX_TREES 1024
 
-/* Of Linux 5.2 and 5.12; the C library may not know them yet. */
+/* These system calls date from Linux 5.2 and 5.12, so the C library may not define them. */
 #ifndef SYS_open_tree
 #define SYS_open_tree 428
 #define SYS_move_mount 429
@@ -43,7 +43,7 @@ static int write_file(const char *path, const char *text) {
   return written < 0 ? -1 : 0;
 }
 
-/* Copies of trees of mounts, taken where they are found, for places in the sandbox that isn't there yet. */
+/* Returns a detached copy of the mount tree at `path`, to be attached once the new root exists, or -1. */
 static int take_tree(const char *path, uint64_t attributes) {
   int fd = (int)syscall(SYS_open_tree, AT_FDCWD, path, CLONE_TREE | O_CLOEXEC | ALL_BELOW);
   if (fd < 0) return -1;
@@ -77,14 +77,14 @@ static void make_read_only(const char *path) {
 
 static const char *const DEVICES[] = {"null", "zero", "full", "random", "urandom", "tty"};
 #define DEVICE_COUNT 6
-/* Parts of /proc through which a machine is ruled. */
+/* The parts of /proc that control the machine. They are mounted read-only. */
 static const char *const RULING[] = {"sys", "sysrq-trigger", "irq", "bus"};
 
 /* Where the old root is while the new one is built. An image is read-only and brings the directory (image-view.ts). */
 #define IMAGE_OUTSIDE "/.fsched/outside"
 static int is_image;
 
-/* What is built is a stage: each program gets processes and terminals of its own there. */
+/* True while a mount template is built. It omits proc and devpts, because each program mounts its own. */
 int is_stage;
 
 static void mount_terminals(const char *path) {
@@ -130,7 +130,7 @@ static void mount_processes(const char *path) {
   }
 }
 
-/* Whether the next word is this option, and its values follow. */
+/* Whether `*word` is the option `name`, followed by at least `values` words. */
 static int is(char *const *word, const char *name, int values) {
   if (strcmp(*word, name) != 0) return 0;
   for (int i = 1; i <= values; i++)
@@ -144,7 +144,7 @@ int has_word(char *const *words, const char *name) {
   return 0;
 }
 
-/* Copies of what is to be shown, by the names that it has outside; -1: it may be missing, and is. */
+/* Clones the source of each bind mount into `trees`. An optional source that is missing gives -1. */
 static void take_trees(char *const *view, int *trees) {
   int count = 0;
   for (char *const *word = view; *word != NULL; word++) {
@@ -158,7 +158,7 @@ static void take_trees(char *const *view, int *trees) {
   }
 }
 
-/* What the options say, in their order. */
+/* Applies the options in order. */
 static void build(char *const *view, const int *trees, const int *devices) {
   mode_t permissions = 0755;
   for (char *const *word = view; *word != NULL; word++) {
@@ -181,7 +181,7 @@ static void build(char *const *view, const int *trees, const int *devices) {
     else if (is(word, "--proc", 1)) mount_processes(*++word);
     else if (is(word, "--dev", 1)) mount_devices(*++word, devices);
     else if (is(word, "--remount-ro", 1)) {
-      /* Only now: in a user namespace there is a new /proc only as long as an old one is in sight. */
+      /* Detach the old root only now: in a user namespace, mounting proc requires a visible proc mount. */
       if (strcmp(*++word, "/") == 0) {
         MUST(umount2(is_image ? IMAGE_OUTSIDE : "/.outside", MNT_DETACH));
         if (!is_image) MUST(rmdir("/.outside"));
@@ -200,8 +200,8 @@ static int starts_with_root(char *const *word) {
 }
 
 /*
- * Builds what the program sees by the options of bubblewrap (bwrap(1)) that sandbox.ts uses, in their order, so that
- * what a sandbox is stands there alone. All that is shown is taken first, by the names that it has outside.
+ * Builds a new root from the options and switches to it. The sources are cloned first, while their host paths are
+ * still reachable.
  */
 void build_root(char *const *view) {
   int devices[DEVICE_COUNT], trees[MAX_TREES];
@@ -213,7 +213,7 @@ void build_root(char *const *view) {
   }
   take_trees(view, trees);
   is_image = starts_with_root(view);
-  /* What was mounted on /tmp lies below it again once the root is another. */
+  /* The new root hides the host's /tmp only until pivot_root. */
   if (is_image) put_tree(trees[0], "/tmp");
   else MUST(mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
   MUST(chdir("/tmp"));
@@ -223,7 +223,7 @@ void build_root(char *const *view) {
   build(view, trees, devices);
 }
 
-/* Goes to a copy of the stage, and adds what is this program's alone. */
+/* Enters a copy of the mount template and adds the mounts of this program. */
 static void enter_stage(const struct order *order) {
   int trees[MAX_TREES];
   char *const *own = order->view + order->shared;
@@ -241,7 +241,7 @@ static void enter_stage(const struct order *order) {
   build(own, trees, NULL);
 }
 
-/* A user namespace in which this user is itself, nobody else is known, and no more of them can be made. */
+/* Maps only this uid and gid, each to itself, and forbids nested user namespaces. */
 void map_user(uid_t uid, gid_t gid) {
   char text[64];
   snprintf(text, sizeof text, "%u %u 1", uid, uid);
@@ -256,7 +256,7 @@ void isolate(const struct order *order, int namespaces) {
   step = NAMESPACES;
   if (namespaces & CLONE_NEWNET) {
     raise_loopback();
-    /* As in Docker, a server may listen on port 80 of its own network. If this fails, only that does. */
+    /* As in Docker, a server may listen on port 80 of its own network. A failure here affects only that. */
     write_file("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
   }
   if (order->network >= 0) {
@@ -271,7 +271,10 @@ void isolate(const struct order *order, int namespaces) {
   umask(mask);
 }
 
-/* If the run directory is below /tmp, the run's own /tmp contains mount points, which cannot be removed while in use. */
+/*
+ * Detaches the run's own /tmp. If the run directory is below /tmp, that contains mount points, which cannot be removed
+ * while in use.
+ */
 void detach_scratch(const struct order *order, int namespaces) {
   if (!(namespaces & CLONE_NEWNS) && order->stage < 0) return;
   for (char *const *word = order->view; *word != NULL; word++) {
