@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-export const SOURCES = ['launcher.c', 'keeper.c', 'folder.c', 'view.c', 'stage.c', 'network.c'];
+export const SOURCES = ['launcher.c', 'init.c', 'run-directory.c', 'mounts.c', 'mount-template.c', 'network.c'];
 export const HEADERS = ['launcher.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];

@@ -38,8 +38,8 @@
 #define MAX_FRAME (4 << 20)
 #define MAX_WORDS 65536
 /* How often to poll for init processes that are about to exit. */
-#define LOOK_AGAIN_MS 20
-#define OUT_OF_THE_WAY 16
+#define REAP_POLL_MS 20
+#define FIRST_SPARE_FD 16
 #ifndef SYS_close_range
 #define SYS_close_range 436
 #endif
@@ -53,46 +53,46 @@ struct source {
 struct run {
   struct run *next;
   uint32_t id;
-  pid_t keeper;
-  struct source notes, output[2];
+  pid_t init;
+  struct source reports, output[2];
   pid_t drainers[2];
   uint64_t left[2]; /* how many more bytes of each stream are forwarded */
-  char *folder;           /* the run directory, if it is to be deleted */
+  char *directory;           /* the run directory, if it is to be deleted */
   int input, request;     /* a warm program's stdin and request, written when the request arrives; otherwise -1 */
-  int is_killed, is_over;
-  int is_alone, network;  /* whether it has a private network namespace, and its descriptor (-1 until known) */
-  struct note refusal;
-  struct ending ending;
+  int is_killed, is_finished;
+  int has_private_network, network;  /* whether it has a private network namespace, and its descriptor (-1 until known) */
+  struct report start_failure;
+  struct exit_info exit_info;
 };
 
 static struct run *runs;
-static int events;
+static int epoll_fd;
 /* The standard input of the next program to start, or -1 for /dev/null. */
 static int input = -1;
 
-static void stop(struct run *run) {
+static void kill_run(struct run *run) {
   run->is_killed = 1;
-  if (run->notes.fd < 0) return;
-  kill(run->keeper, ORDER_TO_END);
-  (void)!send(run->notes.fd, "k", 1, MSG_NOSIGNAL);
+  if (run->reports.fd < 0) return;
+  kill(run->init, KILL_SIGNAL);
+  (void)!send(run->reports.fd, "k", 1, MSG_NOSIGNAL);
 }
 
-static void terminate(const struct run *run) {
-  if (run->notes.fd >= 0) kill(run->keeper, ORDER_TO_TERMINATE);
+static void terminate_run(const struct run *run) {
+  if (run->reports.fd >= 0) kill(run->init, TERMINATE_SIGNAL);
 }
 
 /* Kills all programs and exits. */
-static _Noreturn void leave(void) {
-  for (struct run *run = runs; run != NULL; run = run->next) stop(run);
+static _Noreturn void shut_down(void) {
+  for (struct run *run = runs; run != NULL; run = run->next) kill_run(run);
   /* SIGALRM ends this process if a child does not exit. */
-  alarm(GIVE_UP_SECONDS + 1);
+  alarm(KILL_WAIT_SECONDS + 1);
   while (wait(NULL) > 0) {
   }
   _exit(0);
 }
 
 /* Blocks until the frame is sent. This cannot deadlock, because the daemon always reads. */
-void answer(uint32_t id, char kind, const void *body, size_t length) {
+void send_frame(uint32_t id, char kind, const void *body, size_t length) {
   uint32_t rest = (uint32_t)(5 + length);
   char head[9];
   memcpy(head, &rest, 4);
@@ -101,9 +101,9 @@ void answer(uint32_t id, char kind, const void *body, size_t length) {
   struct iovec parts[2] = {{head, sizeof head}, {(void *)body, length}};
   struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
   for (size_t left = sizeof head + length; left > 0;) {
-    ssize_t sent = sendmsg(CHANNEL, &message, MSG_NOSIGNAL);
+    ssize_t sent = sendmsg(CHANNEL_FD, &message, MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
-    if (sent < 0) leave();
+    if (sent < 0) shut_down();
     left -= (size_t)sent;
     for (int i = 0; i < 2; i++) {
       size_t taken = (size_t)sent < parts[i].iov_len ? (size_t)sent : parts[i].iov_len;
@@ -114,32 +114,32 @@ void answer(uint32_t id, char kind, const void *body, size_t length) {
   }
 }
 
-static void refuse_start(uint32_t id, enum step failed, int32_t code) {
+static void send_start_failure(uint32_t id, enum step failed, int32_t code) {
   char body[5] = {(char)failed};
   memcpy(body + 1, &code, sizeof code);
-  answer(id, 'x', body, sizeof body);
+  send_frame(id, 'x', body, sizeof body);
 }
 
 static void watch(struct source *source) {
   struct epoll_event event = {.events = EPOLLIN, .data.ptr = source};
-  epoll_ctl(events, EPOLL_CTL_ADD, source->fd, &event);
+  epoll_ctl(epoll_fd, EPOLL_CTL_ADD, source->fd, &event);
 }
 
 /*
  * Removes the descriptor from epoll first: a fork may still have the file open, so events would continue after close.
  */
-static void end_source(struct source *source) {
+static void close_source(struct source *source) {
   if (source->fd < 0) return;
-  epoll_ctl(events, EPOLL_CTL_DEL, source->fd, NULL);
+  epoll_ctl(epoll_fd, EPOLL_CTL_DEL, source->fd, NULL);
   close(source->fd);
   source->fd = -1;
 }
 
 /* Sends the run's result, once init has closed its socket and both output streams have ended. */
-static void conclude(struct run *run) {
-  if (run->notes.fd >= 0 || run->is_over) return;
+static void finish_run(struct run *run) {
+  if (run->reports.fd >= 0 || run->is_finished) return;
   for (int i = 0; i < 2; i++) {
-    if (!run->ending.is_contained) end_source(&run->output[i]);
+    if (!run->exit_info.is_contained) close_source(&run->output[i]);
     if (run->output[i].fd >= 0) return;
   }
   for (int i = 0; i < 2; i++) {
@@ -147,60 +147,60 @@ static void conclude(struct run *run) {
     kill(run->drainers[i], SIGKILL);
     waitpid(run->drainers[i], NULL, 0);
   }
-  run->is_over = 1;
-  if (run->ending.is_removed) run->ending.is_removed = run->folder != NULL && rmdir(run->folder) == 0;
-  if (run->refusal.kind != 0) refuse_start(run->id, (enum step)run->refusal.step, run->refusal.code);
-  else answer(run->id, 'z', &run->ending, sizeof run->ending);
+  run->is_finished = 1;
+  if (run->exit_info.is_removed) run->exit_info.is_removed = run->directory != NULL && rmdir(run->directory) == 0;
+  if (run->start_failure.kind != 0) send_start_failure(run->id, (enum step)run->start_failure.step, run->start_failure.code);
+  else send_frame(run->id, 'z', &run->exit_info, sizeof run->exit_info);
 }
 
-static void note_end(struct ending *ending, const struct note *note) {
-  int signal = WIFSIGNALED(note->code) ? WTERMSIG(note->code) : 0;
-  *ending = (struct ending){
-      .is_contained = (uint8_t)note->is_contained,
-      .is_removed = (uint8_t)note->is_emptied,
-      .truncated = ending->truncated,
-      .status = (uint8_t)(signal > 0 ? 128 + signal : WEXITSTATUS(note->code)),
+static void record_exit(struct exit_info *exit_info, const struct report *report) {
+  int signal = WIFSIGNALED(report->code) ? WTERMSIG(report->code) : 0;
+  *exit_info = (struct exit_info){
+      .is_contained = (uint8_t)report->is_contained,
+      .is_removed = (uint8_t)report->is_emptied,
+      .truncated = exit_info->truncated,
+      .status = (uint8_t)(signal > 0 ? 128 + signal : WEXITSTATUS(report->code)),
       .signal = (uint8_t)signal,
-      .started_ns = note->started_ns,
-      .ended_ns = note->ended_ns,
-      .user_ns = note->user_ns,
-      .system_ns = note->system_ns,
-      .minor_faults = note->minor_faults,
-      .peak_bytes = note->peak_bytes,
+      .started_ns = report->started_ns,
+      .ended_ns = report->ended_ns,
+      .user_ns = report->user_ns,
+      .system_ns = report->system_ns,
+      .minor_faults = report->minor_faults,
+      .peak_bytes = report->peak_bytes,
   };
 }
 
-static void read_note(struct run *run) {
-  struct note note = {0};
+static void read_report(struct run *run) {
+  struct report report = {0};
   union {
     char bytes[CMSG_SPACE(sizeof(struct ucred))];
     struct cmsghdr aligned;
   } control;
-  struct iovec part = {&note, sizeof note};
+  struct iovec part = {&report, sizeof report};
   struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
-  ssize_t length = recvmsg(run->notes.fd, &message, MSG_CMSG_CLOEXEC);
+  ssize_t length = recvmsg(run->reports.fd, &message, MSG_CMSG_CLOEXEC);
   /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
   if (length <= 0) {
-    end_source(&run->notes);
-    return conclude(run);
+    close_source(&run->reports);
+    return finish_run(run);
   }
-  if (note.kind == 'x') run->refusal = note;
-  if (note.kind == 'z') note_end(&run->ending, &note);
-  if (note.kind == 's' || note.kind == 'w') answer(run->id, note.kind, NULL, 0);
-  if (note.kind == 'z' && run->network >= 0) {
-    if (note.is_unused) give_network(run->network);
+  if (report.kind == 'x') run->start_failure = report;
+  if (report.kind == 'z') record_exit(&run->exit_info, &report);
+  if (report.kind == 's' || report.kind == 'w') send_frame(run->id, report.kind, NULL, 0);
+  if (report.kind == 'z' && run->network >= 0) {
+    if (report.is_unused) release_network(run->network);
     else close(run->network);
     run->network = -1;
   }
-  if (note.kind != 'h') return;
-  if (run->is_alone && run->network < 0) run->network = open_network(run->keeper);
+  if (report.kind != 'h') return;
+  if (run->has_private_network && run->network < 0) run->network = open_network(run->init);
   /* The kernel translates the sender's pid into our pid namespace (unix(7)). */
   struct cmsghdr *header = CMSG_FIRSTHDR(&message);
   struct ucred sender = {0};
   if (header != NULL && header->cmsg_type == SCM_CREDENTIALS) memcpy(&sender, CMSG_DATA(header), sizeof sender);
-  answer(run->id, 'h', &sender.pid, sizeof sender.pid);
-  if (run->is_killed) stop(run);
+  send_frame(run->id, 'h', &sender.pid, sizeof sender.pid);
+  if (run->is_killed) kill_run(run);
 }
 
 /* Discards output beyond the limit in a separate process, so that a flood of output cannot stall the event loop. */
@@ -223,17 +223,17 @@ static void read_output(struct run *run, int stream) {
   ssize_t length = read(source->fd, buffer, sizeof buffer);
   if (length < 0 && errno == EINTR) return;
   if (length <= 0) {
-    end_source(source);
-    return conclude(run);
+    close_source(source);
+    return finish_run(run);
   }
-  uint64_t kept = (uint64_t)length < run->left[stream] ? (uint64_t)length : run->left[stream];
-  run->left[stream] -= kept;
-  if (kept > 0) answer(run->id, stream == 0 ? 'o' : 'e', buffer, kept);
-  if (kept == (uint64_t)length || run->drainers[stream] != 0) return;
-  run->ending.truncated |= (uint8_t)(1 << stream);
+  uint64_t forwarded = (uint64_t)length < run->left[stream] ? (uint64_t)length : run->left[stream];
+  run->left[stream] -= forwarded;
+  if (forwarded > 0) send_frame(run->id, stream == 0 ? 'o' : 'e', buffer, forwarded);
+  if (forwarded == (uint64_t)length || run->drainers[stream] != 0) return;
+  run->exit_info.truncated |= (uint8_t)(1 << stream);
   run->drainers[stream] = drain(source->fd);
   /* If the fork failed, the event loop keeps reading the stream. */
-  if (run->drainers[stream] > 0) end_source(source);
+  if (run->drainers[stream] > 0) close_source(source);
 }
 
 /*
@@ -272,13 +272,13 @@ static char **items_of(char letter, char *frame, char *end) {
   return first;
 }
 
-static int read_order(struct order *order, char *frame, char *end) {
-  *order = (struct order){
+static int parse_spec(struct spec *spec, char *frame, char *end) {
+  *spec = (struct spec){
       .arguments = items_of('a', frame, end),
       .environment = items_of('e', frame, end),
       .view = items_of('v', frame, end),
       .entries = items_of('E', frame, end),
-      .stage = -1,
+      .template = -1,
       .network = -1,
       .directory = item_of('d', frame, end),
       .cwd = item_of('D', frame, end),
@@ -295,12 +295,12 @@ static int read_order(struct order *order, char *frame, char *end) {
       .is_resident = item_of('R', frame, end),
   };
   char *shared = item_of('b', frame, end);
-  if (shared != NULL) order->shared = atoi(shared);
+  if (shared != NULL) spec->shared = atoi(shared);
   uint32_t length = 0;
   char *filter = next_item('f', &frame, end, &length);
-  if (filter != NULL) order->filter = (struct sock_fprog){(unsigned short)(length / sizeof(struct sock_filter)), (struct sock_filter *)(void *)filter};
-  if (order->file != NULL && order->name == NULL) return 0;
-  return order->view != NULL && order->entries != NULL && order->arguments[0] != NULL && order->directory != NULL;
+  if (filter != NULL) spec->filter = (struct sock_fprog){(unsigned short)(length / sizeof(struct sock_filter)), (struct sock_filter *)(void *)filter};
+  if (spec->file != NULL && spec->name == NULL) return 0;
+  return spec->view != NULL && spec->entries != NULL && spec->arguments[0] != NULL && spec->directory != NULL;
 }
 
 static int namespaces_of(char *const *view) {
@@ -317,7 +317,7 @@ static int namespaces_of(char *const *view) {
   return flags;
 }
 
-int give(int fd, const char *user) {
+int set_owner(int fd, const char *user) {
   if (user == NULL) return 0;
   char *rest;
   uid_t uid = (uid_t)strtoul(user, &rest, 10);
@@ -328,14 +328,14 @@ int give(int fd, const char *user) {
  * Runs in the new init process. Moves each of `descriptors` to the number that is its index (standard streams, control
  * socket, request or counts file, resident pipes), puts the namespaces after them, and closes the rest.
  */
-static _Noreturn void begin_keeper(struct order *order, int *descriptors, int flags, uid_t uid, gid_t gid) {
-  int last = descriptors[RESPONSES] >= 0 ? RESPONSES : descriptors[REQUEST] >= 0 ? REQUEST : CHANNEL;
+static _Noreturn void start_init(struct spec *spec, int *descriptors, int flags, uid_t uid, gid_t gid) {
+  int last = descriptors[RESPONSES_FD] >= 0 ? RESPONSES_FD : descriptors[REQUEST_FD] >= 0 ? REQUEST_FD : CHANNEL_FD;
   /* Move descriptors to high numbers first, so that dup2 overwrites none that is still needed. */
-  int *const namespaces[] = {&order->stage, &order->network};
+  int *const namespaces[] = {&spec->template, &spec->network};
   for (int i = 0; i < 2; i++)
-    if (*namespaces[i] >= 0) *namespaces[i] = fcntl(*namespaces[i], F_DUPFD, OUT_OF_THE_WAY);
+    if (*namespaces[i] >= 0) *namespaces[i] = fcntl(*namespaces[i], F_DUPFD, FIRST_SPARE_FD);
   for (int fd = 0; fd <= last; fd++)
-    if (descriptors[fd] >= 0 && descriptors[fd] <= last) descriptors[fd] = fcntl(descriptors[fd], F_DUPFD, OUT_OF_THE_WAY);
+    if (descriptors[fd] >= 0 && descriptors[fd] <= last) descriptors[fd] = fcntl(descriptors[fd], F_DUPFD, FIRST_SPARE_FD);
   for (int fd = 0; fd <= last; fd++) {
     if (descriptors[fd] >= 0) dup2(descriptors[fd], fd);
     else close(fd);
@@ -343,8 +343,8 @@ static _Noreturn void begin_keeper(struct order *order, int *descriptors, int fl
   for (int i = 0; i < 2; i++)
     if (*namespaces[i] >= 0) *namespaces[i] = dup2(*namespaces[i], ++last);
   syscall(SYS_close_range, last + 1, ~0U, 0);
-  fcntl(CHANNEL, F_SETFD, FD_CLOEXEC);
-  keep(order, flags, uid, gid);
+  fcntl(CHANNEL_FD, F_SETFD, FD_CLOEXEC);
+  run_init(spec, flags, uid, gid);
 }
 
 static void close_all(const int *descriptors, int count) {
@@ -353,10 +353,10 @@ static void close_all(const int *descriptors, int count) {
 }
 
 /* Creates an anonymous in-memory file. */
-static int make_file(void) { return memfd_create("input", MFD_CLOEXEC); }
+static int create_memory_file(void) { return memfd_create("input", MFD_CLOEXEC); }
 
 /* Writes without moving the shared file offset, so that the program reads from the start. */
-static void fill(int fd, const char *from, const char *end) {
+static void write_from_start(int fd, const char *from, const char *end) {
   for (off_t at = 0; fd >= 0 && from + at < end;) {
     ssize_t written = pwrite(fd, from + at, (size_t)(end - from) - (size_t)at, at);
     if (written < 0) break;
@@ -364,77 +364,77 @@ static void fill(int fd, const char *from, const char *end) {
   }
 }
 
-static void start(uint32_t id, char *frame, char *end) {
-  static struct order order;
-  int channel[2] = {-1, -1}, pipes[2][2] = {{-1, -1}, {-1, -1}}, yes = 1, nothing = -1, request = -1, is_alone = 0;
+static void start_run(uint32_t id, char *frame, char *end) {
+  static struct spec spec;
+  int channel[2] = {-1, -1}, pipes[2][2] = {{-1, -1}, {-1, -1}}, yes = 1, dev_null = -1, request = -1, has_private_network = 0;
   int calls[2] = {-1, -1}, responses[2] = {-1, -1};
   struct run *run = calloc(1, sizeof *run);
-  pid_t keeper = -1;
-  order.network = -1;
+  pid_t init = -1;
+  spec.network = -1;
   errno = EINVAL;
-  int is_ready = run != NULL && read_order(&order, frame, end);
-  if (is_ready && order.is_warm != NULL) is_ready = (input = make_file()) >= 0 && (request = make_file()) >= 0;
-  if (is_ready && order.is_resident != NULL) is_ready = pipe2(calls, O_CLOEXEC) == 0 && pipe2(responses, O_CLOEXEC) == 0;
-  if (is_ready && order.counts != NULL)
-    is_ready = (request = open(order.counts, O_WRONLY | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) >= 0;
-  is_ready = is_ready && (input >= 0 || (nothing = open("/dev/null", O_RDWR | O_CLOEXEC)) >= 0) &&
+  int is_ready = run != NULL && parse_spec(&spec, frame, end);
+  if (is_ready && spec.is_warm != NULL) is_ready = (input = create_memory_file()) >= 0 && (request = create_memory_file()) >= 0;
+  if (is_ready && spec.is_resident != NULL) is_ready = pipe2(calls, O_CLOEXEC) == 0 && pipe2(responses, O_CLOEXEC) == 0;
+  if (is_ready && spec.counts != NULL)
+    is_ready = (request = open(spec.counts, O_WRONLY | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) >= 0;
+  is_ready = is_ready && (input >= 0 || (dev_null = open("/dev/null", O_RDWR | O_CLOEXEC)) >= 0) &&
                  socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0 && pipe2(pipes[0], O_CLOEXEC) == 0 &&
                  pipe2(pipes[1], O_CLOEXEC) == 0 && setsockopt(channel[0], SOL_SOCKET, SO_PASSCRED, &yes, sizeof yes) == 0;
   if (is_ready) {
     /* The program must own these to reopen them by name, as in /dev/stdout. */
-    if (input >= 0) give(input, order.user);
-    if (order.is_warm != NULL) give(request, order.user);
-    for (int i = 0; i < 2; i++) give(pipes[i][1], order.user);
-    int flags = namespaces_of(order.view);
+    if (input >= 0) set_owner(input, spec.user);
+    if (spec.is_warm != NULL) set_owner(request, spec.user);
+    for (int i = 0; i < 2; i++) set_owner(pipes[i][1], spec.user);
+    int flags = namespaces_of(spec.view);
     /* A process in a new user namespace cannot enter namespaces that were created outside it. */
     if (!(flags & CLONE_NEWUSER)) {
-      if ((flags & CLONE_NEWNS) && order.shared > 0) order.stage = stage_for(&order);
-      if (order.stage >= 0) flags &= ~CLONE_NEWNS;
-      is_alone = (flags & CLONE_NEWNET) != 0;
-      if (is_alone) order.network = take_network();
-      if (order.network >= 0) flags &= ~CLONE_NEWNET;
+      if ((flags & CLONE_NEWNS) && spec.shared > 0) spec.template = template_for(&spec);
+      if (spec.template >= 0) flags &= ~CLONE_NEWNS;
+      has_private_network = (flags & CLONE_NEWNET) != 0;
+      if (has_private_network) spec.network = take_network();
+      if (spec.network >= 0) flags &= ~CLONE_NEWNET;
     }
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    keeper = (pid_t)syscall(SYS_clone, flags | SIGCHLD, NULL, NULL, NULL, NULL);
-    if (keeper == 0) begin_keeper(&order, (int[]){input >= 0 ? input : nothing, pipes[0][1], pipes[1][1], channel[1], request, calls[0], responses[1]}, flags, uid, gid);
+    init = (pid_t)syscall(SYS_clone, flags | SIGCHLD, NULL, NULL, NULL, NULL);
+    if (init == 0) start_init(&spec, (int[]){input >= 0 ? input : dev_null, pipes[0][1], pipes[1][1], channel[1], request, calls[0], responses[1]}, flags, uid, gid);
   }
   int failure = errno;
-  int is_warm = keeper > 0 && order.is_warm != NULL, own_input = input;
-  close_all((int[]){is_warm ? -1 : input, is_warm ? -1 : request, nothing, channel[1], pipes[0][1], pipes[1][1], calls[0], responses[1]}, 8);
+  int is_warm = init > 0 && spec.is_warm != NULL, own_input = input;
+  close_all((int[]){is_warm ? -1 : input, is_warm ? -1 : request, dev_null, channel[1], pipes[0][1], pipes[1][1], calls[0], responses[1]}, 8);
   input = -1;
-  if (keeper < 0) {
-    close_all((int[]){channel[0], pipes[0][0], pipes[1][0], order.network, calls[1], responses[0]}, 6);
+  if (init < 0) {
+    close_all((int[]){channel[0], pipes[0][0], pipes[1][0], spec.network, calls[1], responses[0]}, 6);
     free(run);
-    return refuse_start(id, FORK, failure);
+    return send_start_failure(id, FORK, failure);
   }
   char *limit = item_of('o', frame, end);
-  uint64_t kept = limit == NULL ? 0 : strtoull(limit, NULL, 10);
+  uint64_t limit_bytes = limit == NULL ? 0 : strtoull(limit, NULL, 10);
   /* Until init reports otherwise, assume that the program was killed and may have left processes behind. */
   *run = (struct run){
       .next = runs,
       .id = id,
-      .keeper = keeper,
+      .init = init,
       .input = is_warm ? own_input : -1,
       .request = is_warm ? request : -1,
-      .is_alone = is_alone,
-      .network = order.network,
-      .folder = order.is_removed == NULL ? NULL : strdup(order.directory),
-      .notes = {run, channel[0]},
+      .has_private_network = has_private_network,
+      .network = spec.network,
+      .directory = spec.is_removed == NULL ? NULL : strdup(spec.directory),
+      .reports = {run, channel[0]},
       .output = {{run, pipes[0][0]}, {run, pipes[1][0]}},
-      .left = {kept, kept},
-      .ending = {.status = 128 + SIGKILL, .signal = SIGKILL},
+      .left = {limit_bytes, limit_bytes},
+      .exit_info = {.status = 128 + SIGKILL, .signal = SIGKILL},
   };
   runs = run;
-  watch(&run->notes);
-  if (order.is_resident != NULL) {
+  watch(&run->reports);
+  if (spec.is_resident != NULL) {
     /*
      * Node cannot receive descriptors, so it opens these through /proc. They stay open until its `c` frame, even if
      * the program ends first, so that their numbers are not reused for another program.
      */
     int32_t ends[] = {getpid(), calls[1], responses[0], pipes[0][0], pipes[1][0]};
     run->output[0].fd = run->output[1].fd = -1;
-    return answer(id, 'p', ends, sizeof ends);
+    return send_frame(id, 'p', ends, sizeof ends);
   }
   watch(&run->output[0]);
   watch(&run->output[1]);
@@ -443,7 +443,7 @@ static void start(uint32_t id, char *frame, char *end) {
 /* Reads exactly `length` bytes from the daemon. Returns false at the end of the stream. */
 static int read_all(void *buffer, size_t length) {
   for (size_t done = 0; done < length;) {
-    ssize_t count = read(CHANNEL, (char *)buffer + done, length - done);
+    ssize_t count = read(CHANNEL_FD, (char *)buffer + done, length - done);
     if (count < 0 && errno == EINTR) continue;
     if (count <= 0) return 0;
     done += (size_t)count;
@@ -452,14 +452,14 @@ static int read_all(void *buffer, size_t length) {
 }
 
 /* Releases a held program, or resumes a warm one whose input and request have been written. */
-static void go(struct run *run) {
+static void resume_run(struct run *run) {
   if (run->request < 0) {
-    if (run->notes.fd >= 0) (void)!send(run->notes.fd, "g", 1, MSG_NOSIGNAL);
+    if (run->reports.fd >= 0) (void)!send(run->reports.fd, "g", 1, MSG_NOSIGNAL);
     return;
   }
   close_all((int[]){run->input, run->request}, 2);
   run->input = run->request = -1;
-  if (run->notes.fd >= 0) kill(run->keeper, ORDER_TO_GO);
+  if (run->reports.fd >= 0) kill(run->init, RESUME_SIGNAL);
 }
 
 /*
@@ -483,20 +483,20 @@ static void set_policy(const char *body, const char *end) {
   if (uid != -1) _exit(0);
 }
 
-static void read_request(void) {
+static void handle_frame(void) {
   uint32_t length, id;
-  if (!read_all(&length, sizeof length) || length < 5 || length > MAX_FRAME) leave();
+  if (!read_all(&length, sizeof length) || length < 5 || length > MAX_FRAME) shut_down();
   /* Unmapped right after use, because each new process briefly shares this process's memory. */
   char *frame = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (frame == MAP_FAILED || !read_all(frame, length)) leave();
+  if (frame == MAP_FAILED || !read_all(frame, length)) shut_down();
   memcpy(&id, frame, sizeof id);
   char *body = frame + 5, *end = frame + length;
   switch (frame[4]) {
   case 'i':
     if (input >= 0) close(input);
-    fill(input = make_file(), body, end);
+    write_from_start(input = create_memory_file(), body, end);
     break;
-  case 's': start(id, body, end); break;
+  case 's': start_run(id, body, end); break;
   case 'P': set_policy(body, end); break;
   case 'c':
     for (int32_t fd; body + sizeof fd <= end; body += sizeof fd) {
@@ -507,11 +507,11 @@ static void read_request(void) {
   default:
     for (struct run *run = runs; run != NULL; run = run->next) {
       if (run->id != id) continue;
-      if (frame[4] == 'k') stop(run);
-      else if (frame[4] == 't') terminate(run);
-      else if (frame[4] == 'p') fill(run->input, body, end);
-      else if (frame[4] == 'r') fill(run->request, body, end);
-      else go(run);
+      if (frame[4] == 'k') kill_run(run);
+      else if (frame[4] == 't') terminate_run(run);
+      else if (frame[4] == 'p') write_from_start(run->input, body, end);
+      else if (frame[4] == 'r') write_from_start(run->request, body, end);
+      else resume_run(run);
     }
   }
   munmap(frame, length);
@@ -522,53 +522,53 @@ static void read_request(void) {
  * process exits slowly, because the kernel first tears down its namespaces, so this does not wait for it. Returns
  * whether any is still exiting.
  */
-static int forget_those_over(void) {
-  int are_ending = 0;
+static int free_finished_runs(void) {
+  int any_exiting = 0;
   for (struct run **link = &runs; *link != NULL;) {
     struct run *run = *link;
-    int is_ending = run->is_over && waitpid(run->keeper, NULL, WNOHANG) == 0;
-    are_ending |= is_ending;
-    if (run->is_over && !is_ending) {
+    int is_exiting = run->is_finished && waitpid(run->init, NULL, WNOHANG) == 0;
+    any_exiting |= is_exiting;
+    if (run->is_finished && !is_exiting) {
       *link = run->next;
       close_all((int[]){run->input, run->request, run->network}, 3);
-      free(run->folder);
+      free(run->directory);
       free(run);
     } else link = &run->next;
   }
-  return are_ending;
+  return any_exiting;
 }
 
 int main(void) {
   struct stat channel;
-  if (fstat(CHANNEL, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
+  if (fstat(CHANNEL_FD, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
     fputs("This starts programs for fsched, which starts it: see fsched start --help.\n", stderr);
     return 2;
   }
-  fcntl(CHANNEL, F_SETFD, FD_CLOEXEC);
+  fcntl(CHANNEL_FD, F_SETFD, FD_CLOEXEC);
   prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-  for (size_t i = 0; i < sizeof IGNORED / sizeof *IGNORED; i++) signal(IGNORED[i], SIG_IGN);
-  sigset_t orders;
-  sigemptyset(&orders);
-  sigaddset(&orders, ORDER_TO_END);
-  sigaddset(&orders, ORDER_TO_GO);
-  sigaddset(&orders, ORDER_TO_TERMINATE);
-  sigprocmask(SIG_BLOCK, &orders, NULL);
-  events = epoll_create1(EPOLL_CLOEXEC);
-  struct source daemon = {NULL, CHANNEL};
+  for (size_t i = 0; i < sizeof IGNORED_SIGNALS / sizeof *IGNORED_SIGNALS; i++) signal(IGNORED_SIGNALS[i], SIG_IGN);
+  sigset_t control_signals;
+  sigemptyset(&control_signals);
+  sigaddset(&control_signals, KILL_SIGNAL);
+  sigaddset(&control_signals, RESUME_SIGNAL);
+  sigaddset(&control_signals, TERMINATE_SIGNAL);
+  sigprocmask(SIG_BLOCK, &control_signals, NULL);
+  epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+  struct source daemon = {NULL, CHANNEL_FD};
   watch(&daemon);
   const uint32_t version = VERSION;
-  answer(0, 'v', &version, sizeof version);
-  for (int are_ending = 0;;) {
+  send_frame(0, 'v', &version, sizeof version);
+  for (int any_exiting = 0;;) {
     struct epoll_event ready[64];
-    int count = epoll_wait(events, ready, 64, are_ending ? LOOK_AGAIN_MS : end_of_stage_ms());
+    int count = epoll_wait(epoll_fd, ready, 64, any_exiting ? REAP_POLL_MS : expire_templates());
     for (int i = 0; i < count; i++) {
       struct source *source = ready[i].data.ptr;
       struct run *run = source->run;
-      if (run == NULL) read_request();
+      if (run == NULL) handle_frame();
       else if (source->fd < 0) continue;
-      else if (source == &run->notes) read_note(run);
+      else if (source == &run->reports) read_report(run);
       else read_output(run, source == &run->output[1]);
     }
-    are_ending = forget_those_over();
+    any_exiting = free_finished_runs();
   }
 }

@@ -9,23 +9,23 @@
 #include <sys/types.h>
 
 /* The control socket. In the launcher it leads to the daemon; in init and its program, to the launcher. */
-#define CHANNEL 3
+#define CHANNEL_FD 3
 /* Makes init kill its program. The three signals stay blocked until init has installed its handlers. */
-#define ORDER_TO_END SIGUSR1
+#define KILL_SIGNAL SIGUSR1
 /* Makes init resume a warm program. */
-#define ORDER_TO_GO SIGUSR2
+#define RESUME_SIGNAL SIGUSR2
 /* Makes init send SIGTERM to its program. */
-#define ORDER_TO_TERMINATE SIGPWR
+#define TERMINATE_SIGNAL SIGPWR
 /* A warm program reads its request from this descriptor when it resumes. */
-#define REQUEST 4
+#define REQUEST_FD 4
 /* A resident program reads calls from the first, and writes responses to the second. */
-#define CALLS 5
-#define RESPONSES 6
+#define CALLS_FD 5
+#define RESPONSES_FD 6
 /* How long to wait for killed processes, which may be stuck in an uninterruptible sleep. */
-#define GIVE_UP_SECONDS 5
+#define KILL_WAIT_SECONDS 5
 
 /* A message from init or its program to the launcher. */
-struct note {
+struct report {
   char kind; /* h: ready to exec; s: started; x: failed to start; w: warmed up and stopped; z: exited */
   char step; /* x: the step that failed */
   char is_contained; /* z: all its processes are dead */
@@ -37,21 +37,21 @@ struct note {
 };
 
 /* The body of the daemon's `z` frame. It is little-endian, like every supported architecture. */
-struct __attribute__((packed)) ending {
+struct __attribute__((packed)) exit_info {
   uint8_t is_contained, is_removed; /* is_removed: the run directory was deleted */
   uint8_t truncated;                /* bit mask: 1 for stdout, 2 for stderr */
   uint8_t status, signal;
   int64_t started_ns, ended_ns, user_ns, system_ns, minor_faults, peak_bytes;
 };
 
-enum step { FORK = 'f', GROUP = 'g', NAMESPACES = 'n', FOLDER = 'd', VIEW = 'v', CPUS = 'c', LIMITS = 'l', USER = 'u', KILLED = 'k', EXEC = 'e' };
+enum step { FORK = 'f', GROUP = 'g', NAMESPACES = 'n', DIRECTORY = 'd', VIEW = 'v', CPUS = 'c', LIMITS = 'l', USER = 'u', KILLED = 'k', EXEC = 'e' };
 
 /* Describes a program to start. The strings point into the frame. Absent options and flags are null. */
-struct order {
+struct spec {
   char **arguments, **environment;
   char **view; /* the sandbox's mounts and namespaces, as bubblewrap options */
   int shared;  /* the number of leading words of `view` that are the same for all programs */
-  int stage;   /* a mount namespace with the shared mounts already in place, or -1 */
+  int template;   /* a mount namespace with the shared mounts already in place, or -1 */
   int network; /* an existing network namespace to enter, or -1 */
   char *directory;
   char *cwd;         /* the working directory, if it differs from the run directory */
@@ -70,35 +70,35 @@ struct order {
 };
 
 /* init.c: sets up the sandbox, starts the program, waits for it, and kills whatever it leaves behind. */
-_Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid);
+_Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid);
 
 /* mounts.c: builds the sandbox inside the namespaces of init. */
 void map_user(uid_t uid, gid_t gid);
-void isolate(const struct order *order, int namespaces);
-void detach_scratch(const struct order *order, int namespaces);
+void isolate(const struct spec *spec, int namespaces);
+void detach_scratch(const struct spec *spec, int namespaces);
 void build_root(char *const *view);
-extern int is_stage;
+extern int is_template;
 int has_word(char *const *words, const char *word);
 
 /* channel.c: sends a frame to the daemon. `id` identifies the run; 0 means no particular run. */
-void answer(uint32_t id, char kind, const void *body, size_t length);
+void send_frame(uint32_t id, char kind, const void *body, size_t length);
 
 /* mount-template.c: caches the mounts that all sandboxes share. */
-int stage_for(const struct order *order);
-int end_of_stage_ms(void);
+int template_for(const struct spec *spec);
+int expire_templates(void);
 
 /* network.c: pools private network namespaces. Each is held by a descriptor; -1 means none. */
 int take_network(void);
-void give_network(int fd);
-int open_network(pid_t keeper);
+void release_network(int fd);
+int open_network(pid_t init);
 void raise_loopback(void);
 int is_network_unused(void);
 
 /* run-directory.c: fills and empties the run directory. */
-void furnish(const struct order *order, int folder);
-int empty_folder(int folder);
+void fill_directory(const struct spec *spec, int directory);
+int empty_directory(int directory);
 
-void tell(struct note note);
+void send_report(struct report report);
 
 /* CLOCK_MONOTONIC. */
 int64_t now_ns(void);
@@ -107,21 +107,21 @@ int64_t now_ns(void);
 int read_text(const char *path, char *text, size_t size);
 
 /* Reports the current `step` and errno to the launcher as a failed start, and exits. */
-_Noreturn void refuse(void);
+_Noreturn void fail_start(void);
 
 /* Makes `user` (UID:GID) the owner of a file. Does nothing if `user` is null. */
-int give(int fd, const char *user);
+int set_owner(int fd, const char *user);
 extern enum step step;
 
 /*
  * A service manager signals every process of a service that it stops. The launcher and init ignore these signals, so
  * that the daemon decides what happens to programs. Programs get the default handlers.
  */
-static const int IGNORED[] = {SIGTERM, SIGINT, SIGHUP};
+static const int IGNORED_SIGNALS[] = {SIGTERM, SIGINT, SIGHUP};
 
 #define MUST(call) \
   do { \
-    if ((call) < 0) refuse(); \
+    if ((call) < 0) fail_start(); \
   } while (0)
 
 #endif

@@ -16,20 +16,20 @@
 #include <unistd.h>
 
 /* The size of the pool of unused namespaces. */
-#define MAX_KEPT 32
-static int kept[MAX_KEPT], count;
+#define MAX_POOLED 32
+static int pool[MAX_POOLED], count;
 
-int take_network(void) { return count > 0 ? kept[--count] : -1; }
+int take_network(void) { return count > 0 ? pool[--count] : -1; }
 
-void give_network(int fd) {
-  if (count < MAX_KEPT) kept[count++] = fd;
+void release_network(int fd) {
+  if (count < MAX_POOLED) pool[count++] = fd;
   else close(fd);
 }
 
 /* Opens the network namespace of an init process. */
-int open_network(pid_t keeper) {
+int open_network(pid_t init) {
   char name[64];
-  snprintf(name, sizeof name, "/proc/%d/ns/net", keeper);
+  snprintf(name, sizeof name, "/proc/%d/ns/net", init);
   return open(name, O_RDONLY | O_CLOEXEC);
 }
 

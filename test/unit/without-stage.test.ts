@@ -1,5 +1,5 @@
 /**
- * What is promised of sandboxes holds also where the launcher has to build each of them whole (`node/launcher/stage.c`),
+ * What is promised of sandboxes holds also where the launcher has to build each of them whole (`node/launcher/mount-template.c`),
  * because it may not enter what it has built before.
  */
 import { spawnSync } from 'node:child_process';

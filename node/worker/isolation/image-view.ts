@@ -9,7 +9,7 @@ import { PROGRAM_DIRECTORY } from '../../runtimes/programs.ts';
 /** Where programs find their secrets. */
 export const SHOWN_SECRETS = '/run/secrets';
 export const SHOWN_PROGRAMS = '/.fsched/bin';
-/** view.c has the same name. */
+/** Must equal IMAGE_OUTSIDE in mounts.c. */
 const OLD_ROOT = '/.fsched/outside';
 
 /** @param workRoot the directory of the run directories, which the sandbox shows at the same path */

@@ -18,18 +18,18 @@
 /* Init and its child share these variables until the exec. */
 enum step step;
 static int64_t started_ns;
-static int is_refused;
+static int has_failed;
 static volatile pid_t program;
 static volatile sig_atomic_t is_killed;
 /* True while a warm program is stopped and waits for its request. */
 static volatile sig_atomic_t is_waiting;
 static int has_namespace;
 
-void tell(struct note note) { (void)!send(CHANNEL, &note, sizeof note, MSG_NOSIGNAL); }
+void send_report(struct report report) { (void)!send(CHANNEL_FD, &report, sizeof report, MSG_NOSIGNAL); }
 
-_Noreturn void refuse(void) {
-  is_refused = 1;
-  tell((struct note){.kind = 'x', .step = (char)step, .code = errno});
+_Noreturn void fail_start(void) {
+  has_failed = 1;
+  send_report((struct report){.kind = 'x', .step = (char)step, .code = errno});
   _exit(1);
 }
 
@@ -79,8 +79,8 @@ static void pin(char *text) {
 }
 
 /* Uses raw system calls: the C library's wrappers would try to synchronize other threads, and there are none. */
-static void become(const char *user, int drops) {
-  if (drops) {
+static void drop_privileges(const char *user, int drops_capabilities) {
+  if (drops_capabilities) {
     for (unsigned long capability = 0; prctl(PR_CAPBSET_DROP, capability, 0, 0, 0) == 0;) capability++;
   }
   if (user != NULL) {
@@ -91,7 +91,7 @@ static void become(const char *user, int drops) {
     MUST(syscall(SYS_setresgid, gid, gid, gid));
     MUST(syscall(SYS_setresuid, uid, uid, uid));
   }
-  if (drops) {
+  if (drops_capabilities) {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct none[2] = {{0}};
     MUST(syscall(SYS_capset, &header, none));
@@ -102,8 +102,8 @@ static int group_fd = -1;
 
 /* Runs in the child and ends in the exec. Until then it shares the memory of init, which is suspended (vfork(2)). */
 static int start_program(void *argument) {
-  struct order *order = argument;
-  for (size_t i = 0; i < sizeof IGNORED / sizeof *IGNORED; i++) signal(IGNORED[i], SIG_DFL);
+  struct spec *spec = argument;
+  for (size_t i = 0; i < sizeof IGNORED_SIGNALS / sizeof *IGNORED_SIGNALS; i++) signal(IGNORED_SIGNALS[i], SIG_DFL);
   setsid();
   step = GROUP;
   if (group_fd >= 0) MUST(write(group_fd, "0", 1));
@@ -111,28 +111,28 @@ static int start_program(void *argument) {
    * Unshare only after joining: with the nsdelegate mount option, a process cannot join a cgroup outside its cgroup
    * namespace.
    */
-  if (has_word(order->view, "--unshare-cgroup-try")) (void)unshare(CLONE_NEWCGROUP);
+  if (has_word(spec->view, "--unshare-cgroup-try")) (void)unshare(CLONE_NEWCGROUP);
   step = CPUS;
-  if (order->cpus != NULL) pin(order->cpus);
+  if (spec->cpus != NULL) pin(spec->cpus);
   step = LIMITS;
-  if (order->limits != NULL) set_limits(order->limits);
+  if (spec->limits != NULL) set_limits(spec->limits);
   step = USER;
-  become(order->user, order->user != NULL || has_word(order->view, "--cap-drop") || has_word(order->view, "--unshare-user"));
+  drop_privileges(spec->user, spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
   MUST(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
-  MUST(chdir(order->cwd != NULL ? order->cwd : order->directory));
-  if (order->filter.len > 0) MUST(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &order->filter, 0, 0));
-  tell((struct note){.kind = 'h'});
+  MUST(chdir(spec->cwd != NULL ? spec->cwd : spec->directory));
+  if (spec->filter.len > 0) MUST(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &spec->filter, 0, 0));
+  send_report((struct report){.kind = 'h'});
   step = KILLED;
   char go;
-  if (order->is_held != NULL && (recv(CHANNEL, &go, 1, 0) != 1 || go != 'g')) refuse();
+  if (spec->is_held != NULL && (recv(CHANNEL_FD, &go, 1, 0) != 1 || go != 'g')) fail_start();
   step = EXEC;
   started_ns = now_ns();
-  execve(order->arguments[0], order->arguments, order->environment);
-  refuse();
+  execve(spec->arguments[0], spec->arguments, spec->environment);
+  fail_start();
 }
 
-static void on_order(int number) {
+static void on_kill(int number) {
   (void)number;
   is_killed = 1;
   if (program > 0) kill(has_namespace ? -1 : -program, SIGKILL);
@@ -146,7 +146,7 @@ static void on_terminate(int number) {
 }
 
 /* Resumes a warm program. Its execution time starts now and excludes the warm-up. */
-static void on_go(int number) {
+static void on_resume(int number) {
   (void)number;
   if (!is_waiting) return;
   is_waiting = 0;
@@ -171,9 +171,9 @@ static int kill_children(void) {
  * Kills all descendants and returns whether none is left. Orphans are reparented to this process, so a later round of
  * the loop kills them.
  */
-static int end_everything(void) {
-  int64_t deadline = now_ns() + GIVE_UP_SECONDS * 1000000000LL;
-  alarm(GIVE_UP_SECONDS);
+static int kill_descendants(void) {
+  int64_t deadline = now_ns() + KILL_WAIT_SECONDS * 1000000000LL;
+  alarm(KILL_WAIT_SECONDS);
   for (;;) {
     if (has_namespace) kill(-1, SIGKILL);
     else if (!kill_children()) return 0;
@@ -184,62 +184,62 @@ static int end_everything(void) {
   }
 }
 
-_Noreturn void keep(struct order *order, int namespaces, uid_t uid, gid_t gid) {
+_Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid) {
   prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
   has_namespace = (namespaces & CLONE_NEWPID) != 0;
   if (!has_namespace) prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-  sigaction(ORDER_TO_END, &(struct sigaction){.sa_handler = on_order}, NULL);
+  sigaction(KILL_SIGNAL, &(struct sigaction){.sa_handler = on_kill}, NULL);
   sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
-  sigaction(ORDER_TO_GO, &(struct sigaction){.sa_handler = on_go}, NULL);
-  sigaction(ORDER_TO_TERMINATE, &(struct sigaction){.sa_handler = on_terminate}, NULL);
-  sigset_t orders;
-  sigemptyset(&orders);
-  sigaddset(&orders, ORDER_TO_END);
-  sigaddset(&orders, ORDER_TO_GO);
-  sigaddset(&orders, ORDER_TO_TERMINATE);
-  sigprocmask(SIG_UNBLOCK, &orders, NULL);
+  sigaction(RESUME_SIGNAL, &(struct sigaction){.sa_handler = on_resume}, NULL);
+  sigaction(TERMINATE_SIGNAL, &(struct sigaction){.sa_handler = on_terminate}, NULL);
+  sigset_t control_signals;
+  sigemptyset(&control_signals);
+  sigaddset(&control_signals, KILL_SIGNAL);
+  sigaddset(&control_signals, RESUME_SIGNAL);
+  sigaddset(&control_signals, TERMINATE_SIGNAL);
+  sigprocmask(SIG_UNBLOCK, &control_signals, NULL);
   step = GROUP;
-  if (order->group != NULL) MUST(group_fd = open(order->group, O_WRONLY | O_CLOEXEC));
+  if (spec->group != NULL) MUST(group_fd = open(spec->group, O_WRONLY | O_CLOEXEC));
   step = NAMESPACES;
   if (namespaces & CLONE_NEWUSER) map_user(uid, gid);
   /* Open the run directory before the mounts change. The descriptor is used to empty it at the end. */
-  step = FOLDER;
-  int folder = open(order->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (order->file != NULL) furnish(order, folder);
-  isolate(order, namespaces);
+  step = DIRECTORY;
+  int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (spec->file != NULL) fill_directory(spec, directory);
+  isolate(spec, namespaces);
   /* Init may have the same uid as the program, which must not be able to read its memory. */
   prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   static char stack[65536] __attribute__((aligned(16)));
   step = FORK;
-  MUST(program = clone(start_program, stack + sizeof stack, CLONE_VM | CLONE_VFORK | SIGCHLD, order));
-  if (is_refused) _exit(1);
-  if (is_killed) on_order(ORDER_TO_END);
-  tell((struct note){.kind = 's'});
-  for (int fd = 0; fd < CHANNEL; fd++) close(fd);
-  struct note note = {.kind = 'z'};
+  MUST(program = clone(start_program, stack + sizeof stack, CLONE_VM | CLONE_VFORK | SIGCHLD, spec));
+  if (has_failed) _exit(1);
+  if (is_killed) on_kill(KILL_SIGNAL);
+  send_report((struct report){.kind = 's'});
+  for (int fd = 0; fd < CHANNEL_FD; fd++) close(fd);
+  struct report report = {.kind = 'z'};
   /* `before` is the resource usage of a warm program at the end of its warm-up. */
-  struct rusage use = {0}, before = {0};
-  int is_warming = order->is_warm != NULL;
+  struct rusage usage = {0}, before = {0};
+  int is_warming = spec->is_warm != NULL;
   for (;;) {
-    pid_t changed = wait4(-1, &note.code, is_warming ? WUNTRACED : 0, &use);
+    pid_t changed = wait4(-1, &report.code, is_warming ? WUNTRACED : 0, &usage);
     if (changed < 0 && errno != EINTR) break;
     if (changed != program) continue;
-    if (!WIFSTOPPED(note.code)) break;
+    if (!WIFSTOPPED(report.code)) break;
     is_warming = 0;
-    before = use;
+    before = usage;
     is_waiting = 1;
-    tell((struct note){.kind = 'w'});
+    send_report((struct report){.kind = 'w'});
   }
-  note.started_ns = started_ns;
-  note.ended_ns = now_ns();
-  note.user_ns = time_ns(use.ru_utime) - time_ns(before.ru_utime);
-  note.system_ns = time_ns(use.ru_stime) - time_ns(before.ru_stime);
-  note.minor_faults = use.ru_minflt - before.ru_minflt;
-  note.peak_bytes = use.ru_maxrss * 1024LL;
-  note.is_contained = (char)end_everything();
-  if (note.is_contained && order->is_removed != NULL) detach_scratch(order, namespaces);
-  note.is_emptied = (char)(note.is_contained && order->is_removed != NULL && empty_folder(folder));
-  note.is_unused = (char)(note.is_contained && is_network_unused());
-  tell(note);
+  report.started_ns = started_ns;
+  report.ended_ns = now_ns();
+  report.user_ns = time_ns(usage.ru_utime) - time_ns(before.ru_utime);
+  report.system_ns = time_ns(usage.ru_stime) - time_ns(before.ru_stime);
+  report.minor_faults = usage.ru_minflt - before.ru_minflt;
+  report.peak_bytes = usage.ru_maxrss * 1024LL;
+  report.is_contained = (char)kill_descendants();
+  if (report.is_contained && spec->is_removed != NULL) detach_scratch(spec, namespaces);
+  report.is_emptied = (char)(report.is_contained && spec->is_removed != NULL && empty_directory(directory));
+  report.is_unused = (char)(report.is_contained && is_network_unused());
+  send_report(report);
   _exit(0);
 }

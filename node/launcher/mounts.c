@@ -44,7 +44,7 @@ static int write_file(const char *path, const char *text) {
 }
 
 /* Returns a detached copy of the mount tree at `path`, to be attached once the new root exists, or -1. */
-static int take_tree(const char *path, uint64_t attributes) {
+static int clone_tree(const char *path, uint64_t attributes) {
   int fd = (int)syscall(SYS_open_tree, AT_FDCWD, path, CLONE_TREE | O_CLOEXEC | ALL_BELOW);
   if (fd < 0) return -1;
   struct mount_attributes set = {.set = attributes, .propagation = MS_PRIVATE};
@@ -60,7 +60,7 @@ static void make_parents(const char *path) {
   }
 }
 
-static void put_tree(int tree, const char *path) {
+static void attach_tree(int tree, const char *path) {
   struct stat found;
   MUST(fstat(tree, &found));
   make_parents(path);
@@ -78,17 +78,17 @@ static void make_read_only(const char *path) {
 static const char *const DEVICES[] = {"null", "zero", "full", "random", "urandom", "tty"};
 #define DEVICE_COUNT 6
 /* The parts of /proc that control the machine. They are mounted read-only. */
-static const char *const RULING[] = {"sys", "sysrq-trigger", "irq", "bus"};
+static const char *const PROC_CONTROLS[] = {"sys", "sysrq-trigger", "irq", "bus"};
 
 /* Where the old root is while the new one is built. An image is read-only and brings the directory (image-view.ts). */
 #define IMAGE_OUTSIDE "/.fsched/outside"
 static int is_image;
 
 /* True while a mount template is built. It omits proc and devpts, because each program mounts its own. */
-int is_stage;
+int is_template;
 
 static void mount_terminals(const char *path) {
-  if (!is_stage) MUST(mount("devpts", path, "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620"));
+  if (!is_template) MUST(mount("devpts", path, "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620"));
 }
 
 static void mount_devices(const char *path, const int *devices) {
@@ -98,7 +98,7 @@ static void mount_devices(const char *path, const int *devices) {
   MUST(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NOEXEC, "mode=0755"));
   for (int i = 0; i < DEVICE_COUNT; i++) {
     snprintf(name, sizeof name, "%s/%s", path, DEVICES[i]);
-    if (devices[i] >= 0) put_tree(devices[i], name);
+    if (devices[i] >= 0) attach_tree(devices[i], name);
   }
   const char *const streams[] = {"stdin", "stdout", "stderr"};
   for (int i = 0; i < 3; i++) {
@@ -117,21 +117,21 @@ static void mount_devices(const char *path, const int *devices) {
   MUST(symlink("pts/ptmx", name));
 }
 
-static void mount_processes(const char *path) {
+static void mount_proc(const char *path) {
   char name[PATH_MAX];
   make_parents(path);
   mkdir(path, 0755);
-  if (is_stage) return;
+  if (is_template) return;
   MUST(mount("proc", path, "proc", MS_NOSUID | MS_NOEXEC | MS_NODEV, NULL));
-  for (size_t i = 0; i < sizeof RULING / sizeof *RULING; i++) {
-    snprintf(name, sizeof name, "%s/%s", path, RULING[i]);
-    int tree = take_tree(name, READ_ONLY | NO_SUID | NO_DEVICES);
-    if (tree >= 0) put_tree(tree, name);
+  for (size_t i = 0; i < sizeof PROC_CONTROLS / sizeof *PROC_CONTROLS; i++) {
+    snprintf(name, sizeof name, "%s/%s", path, PROC_CONTROLS[i]);
+    int tree = clone_tree(name, READ_ONLY | NO_SUID | NO_DEVICES);
+    if (tree >= 0) attach_tree(tree, name);
   }
 }
 
 /* Whether `*word` is the option `name`, followed by at least `values` words. */
-static int is(char *const *word, const char *name, int values) {
+static int is_option(char *const *word, const char *name, int values) {
   if (strcmp(*word, name) != 0) return 0;
   for (int i = 1; i <= values; i++)
     if (word[i] == NULL) return 0;
@@ -145,14 +145,14 @@ int has_word(char *const *words, const char *name) {
 }
 
 /* Clones the source of each bind mount into `trees`. An optional source that is missing gives -1. */
-static void take_trees(char *const *view, int *trees) {
+static void clone_trees(char *const *view, int *trees) {
   int count = 0;
   for (char *const *word = view; *word != NULL; word++) {
-    int may_be_missing = is(word, "--ro-bind-try", 2);
-    int is_read_only = may_be_missing || is(word, "--ro-bind", 2);
-    if (!is_read_only && !is(word, "--bind", 2)) continue;
-    int tree = count == MAX_TREES ? (errno = E2BIG, -1) : take_tree(word[1], NO_SUID | NO_DEVICES | (is_read_only ? READ_ONLY : 0));
-    if (tree < 0 && !(may_be_missing && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))) refuse();
+    int may_be_missing = is_option(word, "--ro-bind-try", 2);
+    int is_read_only = may_be_missing || is_option(word, "--ro-bind", 2);
+    if (!is_read_only && !is_option(word, "--bind", 2)) continue;
+    int tree = count == MAX_TREES ? (errno = E2BIG, -1) : clone_tree(word[1], NO_SUID | NO_DEVICES | (is_read_only ? READ_ONLY : 0));
+    if (tree < 0 && !(may_be_missing && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))) fail_start();
     trees[count++] = tree;
     word += 2;
   }
@@ -162,25 +162,25 @@ static void take_trees(char *const *view, int *trees) {
 static void build(char *const *view, const int *trees, const int *devices) {
   mode_t permissions = 0755;
   for (char *const *word = view; *word != NULL; word++) {
-    if (is(word, "--perms", 1)) {
+    if (is_option(word, "--perms", 1)) {
       permissions = (mode_t)strtoul(*++word, NULL, 8);
       continue;
     }
-    if (is(word, "--bind", 2) || is(word, "--ro-bind", 2) || is(word, "--ro-bind-try", 2)) {
+    if (is_option(word, "--bind", 2) || is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2)) {
       int tree = *trees++;
-      if (tree >= 0 && strcmp(word[2], "/") != 0) put_tree(tree, word[2]);
+      if (tree >= 0 && strcmp(word[2], "/") != 0) attach_tree(tree, word[2]);
       word += 2;
-    } else if (is(word, "--symlink", 2)) {
+    } else if (is_option(word, "--symlink", 2)) {
       make_parents(word[2]);
-      if (symlink(word[1], word[2]) < 0 && errno != EEXIST) refuse();
+      if (symlink(word[1], word[2]) < 0 && errno != EEXIST) fail_start();
       word += 2;
-    } else if (is(word, "--dir", 1)) {
+    } else if (is_option(word, "--dir", 1)) {
       make_parents(*++word);
-      if (mkdir(*word, permissions) < 0 && errno != EEXIST) refuse();
-    } else if (is(word, "--tmpfs", 1)) MUST(mount("tmpfs", *++word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
-    else if (is(word, "--proc", 1)) mount_processes(*++word);
-    else if (is(word, "--dev", 1)) mount_devices(*++word, devices);
-    else if (is(word, "--remount-ro", 1)) {
+      if (mkdir(*word, permissions) < 0 && errno != EEXIST) fail_start();
+    } else if (is_option(word, "--tmpfs", 1)) MUST(mount("tmpfs", *++word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
+    else if (is_option(word, "--proc", 1)) mount_proc(*++word);
+    else if (is_option(word, "--dev", 1)) mount_devices(*++word, devices);
+    else if (is_option(word, "--remount-ro", 1)) {
       /* Detach the old root only now: in a user namespace, mounting proc requires a visible proc mount. */
       if (strcmp(*++word, "/") == 0) {
         MUST(umount2(is_image ? IMAGE_OUTSIDE : "/.outside", MNT_DETACH));
@@ -195,7 +195,7 @@ static void build(char *const *view, const int *trees, const int *devices) {
 /* Whether the first tree is mounted on /, as an image is. */
 static int starts_with_root(char *const *word) {
   for (; *word != NULL; word++)
-    if (is(word, "--ro-bind", 2) || is(word, "--ro-bind-try", 2) || is(word, "--bind", 2)) return strcmp(word[2], "/") == 0;
+    if (is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2) || is_option(word, "--bind", 2)) return strcmp(word[2], "/") == 0;
   return 0;
 }
 
@@ -209,12 +209,12 @@ void build_root(char *const *view) {
   for (int i = 0; i < DEVICE_COUNT; i++) {
     char name[32];
     snprintf(name, sizeof name, "/dev/%s", DEVICES[i]);
-    devices[i] = take_tree(name, NO_SUID);
+    devices[i] = clone_tree(name, NO_SUID);
   }
-  take_trees(view, trees);
+  clone_trees(view, trees);
   is_image = starts_with_root(view);
   /* The new root hides the host's /tmp only until pivot_root. */
-  if (is_image) put_tree(trees[0], "/tmp");
+  if (is_image) attach_tree(trees[0], "/tmp");
   else MUST(mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
   MUST(chdir("/tmp"));
   if (!is_image) MUST(mkdir(".outside", 0700));
@@ -224,16 +224,16 @@ void build_root(char *const *view) {
 }
 
 /* Enters a copy of the mount template and adds the mounts of this program. */
-static void enter_stage(const struct order *order) {
+static void enter_template(const struct spec *spec) {
   int trees[MAX_TREES];
-  char *const *own = order->view + order->shared;
-  take_trees(own, trees);
-  MUST(setns(order->stage, CLONE_NEWNS));
+  char *const *own = spec->view + spec->shared;
+  clone_trees(own, trees);
+  MUST(setns(spec->template, CLONE_NEWNS));
   MUST(unshare(CLONE_NEWNS));
-  close(order->stage);
-  for (char *const *word = order->view; word < own; word++) {
-    if (is(word, "--proc", 1)) mount_processes(word[1]);
-    if (!is(word, "--dev", 1)) continue;
+  close(spec->template);
+  for (char *const *word = spec->view; word < own; word++) {
+    if (is_option(word, "--proc", 1)) mount_proc(word[1]);
+    if (!is_option(word, "--dev", 1)) continue;
     char name[PATH_MAX];
     snprintf(name, sizeof name, "%s/pts", word[1]);
     mount_terminals(name);
@@ -252,22 +252,22 @@ void map_user(uid_t uid, gid_t gid) {
   MUST(write_file("/proc/sys/user/max_user_namespaces", "0"));
 }
 
-void isolate(const struct order *order, int namespaces) {
+void isolate(const struct spec *spec, int namespaces) {
   step = NAMESPACES;
   if (namespaces & CLONE_NEWNET) {
     raise_loopback();
     /* As in Docker, a server may listen on port 80 of its own network. A failure here affects only that. */
     write_file("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
   }
-  if (order->network >= 0) {
-    MUST(setns(order->network, CLONE_NEWNET));
-    close(order->network);
+  if (spec->network >= 0) {
+    MUST(setns(spec->network, CLONE_NEWNET));
+    close(spec->network);
   }
-  if (!(namespaces & CLONE_NEWNS) && order->stage < 0) return;
+  if (!(namespaces & CLONE_NEWNS) && spec->template < 0) return;
   step = VIEW;
   mode_t mask = umask(0);
-  if (order->stage >= 0) enter_stage(order);
-  else build_root(order->view);
+  if (spec->template >= 0) enter_template(spec);
+  else build_root(spec->view);
   umask(mask);
 }
 
@@ -275,11 +275,11 @@ void isolate(const struct order *order, int namespaces) {
  * Detaches the run's own /tmp. If the run directory is below /tmp, that contains mount points, which cannot be removed
  * while in use.
  */
-void detach_scratch(const struct order *order, int namespaces) {
-  if (!(namespaces & CLONE_NEWNS) && order->stage < 0) return;
-  for (char *const *word = order->view; *word != NULL; word++) {
-    if (!is(word, "--bind", 2)) continue;
+void detach_scratch(const struct spec *spec, int namespaces) {
+  if (!(namespaces & CLONE_NEWNS) && spec->template < 0) return;
+  for (char *const *word = spec->view; *word != NULL; word++) {
+    if (!is_option(word, "--bind", 2)) continue;
     size_t length = strlen(word[2]);
-    if (strncmp(order->directory, word[2], length) == 0 && order->directory[length] == '/') umount2(word[2], MNT_DETACH | UMOUNT_NOFOLLOW);
+    if (strncmp(spec->directory, word[2], length) == 0 && spec->directory[length] == '/') umount2(word[2], MNT_DETACH | UMOUNT_NOFOLLOW);
   }
 }
