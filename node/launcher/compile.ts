@@ -7,8 +7,19 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-export const SOURCES = ['launcher.c', 'init.c', 'run-directory.c', 'mounts.c', 'mount-template.c', 'network.c'];
-export const HEADERS = ['launcher.h'];
+export const SOURCES = [
+  'launcher.c',
+  'channel.c',
+  'spec.c',
+  'start.c',
+  'runs.c',
+  'init.c',
+  'run-directory.c',
+  'mounts.c',
+  'mount-template.c',
+  'network.c',
+];
+export const HEADERS = ['launcher.h', 'runs.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];
 export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };

@@ -55,8 +55,8 @@ static void set_limits(char *text) {
   static const struct {
     const char *name;
     int resource;
-  } LIMITS_BY_NAME[] = {{"core", RLIMIT_CORE}, {"fsize", RLIMIT_FSIZE}, {"nofile", RLIMIT_NOFILE}, {"nproc", RLIMIT_NPROC},
-                        {"nice", RLIMIT_NICE}, {"rtprio", RLIMIT_RTPRIO}};
+  } LIMITS_BY_NAME[] = {{"core", RLIMIT_CORE},   {"fsize", RLIMIT_FSIZE}, {"nofile", RLIMIT_NOFILE},
+                        {"nproc", RLIMIT_NPROC}, {"nice", RLIMIT_NICE},   {"rtprio", RLIMIT_RTPRIO}};
   for (char *rest = text, *item; (item = strsep(&rest, ",")) != NULL;) {
     char *value = strchr(item, '=');
     if (value == NULL) continue;
@@ -117,7 +117,8 @@ static int start_program(void *argument) {
   step = LIMITS;
   if (spec->limits != NULL) set_limits(spec->limits);
   step = USER;
-  drop_privileges(spec->user, spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
+  drop_privileges(spec->user,
+                  spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
   MUST(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
   MUST(chdir(spec->cwd != NULL ? spec->cwd : spec->directory));

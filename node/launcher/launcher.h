@@ -26,12 +26,12 @@
 
 /* A message from init or its program to the launcher. */
 struct report {
-  char kind; /* h: ready to exec; s: started; x: failed to start; w: warmed up and stopped; z: exited */
-  char step; /* x: the step that failed */
+  char kind;         /* h: ready to exec; s: started; x: failed to start; w: warmed up and stopped; z: exited */
+  char step;         /* x: the step that failed */
   char is_contained; /* z: all its processes are dead */
   char is_emptied;   /* z: the run directory is empty */
   char is_unused;    /* z: nothing was sent in its network namespace */
-  int32_t code; /* x: errno; z: the status from wait(2) */
+  int32_t code;      /* x: errno; z: the status from wait(2) */
   int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC, just before the exec and when the main process exited */
   int64_t user_ns, system_ns, minor_faults, peak_bytes;
 };
@@ -44,27 +44,38 @@ struct __attribute__((packed)) exit_info {
   int64_t started_ns, ended_ns, user_ns, system_ns, minor_faults, peak_bytes;
 };
 
-enum step { FORK = 'f', GROUP = 'g', NAMESPACES = 'n', DIRECTORY = 'd', VIEW = 'v', CPUS = 'c', LIMITS = 'l', USER = 'u', KILLED = 'k', EXEC = 'e' };
+enum step {
+  FORK = 'f',
+  GROUP = 'g',
+  NAMESPACES = 'n',
+  DIRECTORY = 'd',
+  VIEW = 'v',
+  CPUS = 'c',
+  LIMITS = 'l',
+  USER = 'u',
+  KILLED = 'k',
+  EXEC = 'e'
+};
 
 /* Describes a program to start. The strings point into the frame. Absent options and flags are null. */
 struct spec {
   char **arguments, **environment;
-  char **view; /* the sandbox's mounts and namespaces, as bubblewrap options */
-  int shared;  /* the number of leading words of `view` that are the same for all programs */
-  int template;   /* a mount namespace with the shared mounts already in place, or -1 */
-  int network; /* an existing network namespace to enter, or -1 */
+  char **view;  /* the sandbox's mounts and namespaces, as bubblewrap options */
+  int shared;   /* the number of leading words of `view` that are the same for all programs */
+  int template; /* a mount namespace with the shared mounts already in place, or -1 */
+  int network;  /* an existing network namespace to enter, or -1 */
   char *directory;
   char *cwd;         /* the working directory, if it differs from the run directory */
   char *file, *name; /* a file to copy into the run directory, and the name of the copy */
   char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
   char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
   char *is_removed;  /* delete the run directory at the end */
-  char *group;   /* the path of the cgroup.procs file to join */
-  char *user;    /* UID:GID */
-  char *cpus;    /* 0,1,... */
-  char *limits;  /* nofile=1024,... */
-  char *is_held; /* wait for the daemon's `g` frame before the exec */
-  char *is_warm; /* the program stops itself after warming up, and resumes when it has a request */
+  char *group;       /* the path of the cgroup.procs file to join */
+  char *user;        /* UID:GID */
+  char *cpus;        /* 0,1,... */
+  char *limits;      /* nofile=1024,... */
+  char *is_held;     /* wait for the daemon's `g` frame before the exec */
+  char *is_warm;     /* the program stops itself after warming up, and resumes when it has a request */
   char *is_resident; /* the program gets CALLS_FD and RESPONSES_FD, and the daemon reads its output directly */
   struct sock_fprog filter;
 };

@@ -21,7 +21,7 @@
 /* Each runtime, with and without network access, has its own template. */
 #define MAX_TEMPLATES 8
 static struct template {
-  int fd; /* -1 if the build failed */
+  int fd;      /* -1 if the build failed */
   char *words; /* the cache key; null if the slot is free */
   size_t length;
   int64_t built_ms;

@@ -151,7 +151,8 @@ static void clone_trees(char *const *view, int *trees) {
     int may_be_missing = is_option(word, "--ro-bind-try", 2);
     int is_read_only = may_be_missing || is_option(word, "--ro-bind", 2);
     if (!is_read_only && !is_option(word, "--bind", 2)) continue;
-    int tree = count == MAX_TREES ? (errno = E2BIG, -1) : clone_tree(word[1], NO_SUID | NO_DEVICES | (is_read_only ? READ_ONLY : 0));
+    int tree = count == MAX_TREES ? (errno = E2BIG, -1)
+                                  : clone_tree(word[1], NO_SUID | NO_DEVICES | (is_read_only ? READ_ONLY : 0));
     if (tree < 0 && !(may_be_missing && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))) fail_start();
     trees[count++] = tree;
     word += 2;
@@ -177,7 +178,8 @@ static void build(char *const *view, const int *trees, const int *devices) {
     } else if (is_option(word, "--dir", 1)) {
       make_parents(*++word);
       if (mkdir(*word, permissions) < 0 && errno != EEXIST) fail_start();
-    } else if (is_option(word, "--tmpfs", 1)) MUST(mount("tmpfs", *++word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
+    } else if (is_option(word, "--tmpfs", 1))
+      MUST(mount("tmpfs", *++word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
     else if (is_option(word, "--proc", 1)) mount_proc(*++word);
     else if (is_option(word, "--dev", 1)) mount_devices(*++word, devices);
     else if (is_option(word, "--remount-ro", 1)) {
@@ -195,7 +197,8 @@ static void build(char *const *view, const int *trees, const int *devices) {
 /* Whether the first tree is mounted on /, as an image is. */
 static int starts_with_root(char *const *word) {
   for (; *word != NULL; word++)
-    if (is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2) || is_option(word, "--bind", 2)) return strcmp(word[2], "/") == 0;
+    if (is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2) || is_option(word, "--bind", 2))
+      return strcmp(word[2], "/") == 0;
   return 0;
 }
 
@@ -280,6 +283,7 @@ void detach_scratch(const struct spec *spec, int namespaces) {
   for (char *const *word = spec->view; *word != NULL; word++) {
     if (!is_option(word, "--bind", 2)) continue;
     size_t length = strlen(word[2]);
-    if (strncmp(spec->directory, word[2], length) == 0 && spec->directory[length] == '/') umount2(word[2], MNT_DETACH | UMOUNT_NOFOLLOW);
+    if (strncmp(spec->directory, word[2], length) == 0 && spec->directory[length] == '/')
+      umount2(word[2], MNT_DETACH | UMOUNT_NOFOLLOW);
   }
 }

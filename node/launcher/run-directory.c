@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
@@ -13,10 +14,18 @@
 /* A directory with this many entries or more is left to the daemon, which removes it as its owner. */
 #define MAX_ENTRIES 64
 
+int set_owner(int fd, const char *user) {
+  if (user == NULL) return 0;
+  char *rest;
+  uid_t uid = (uid_t)strtoul(user, &rest, 10);
+  return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
+}
+
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
   int is_directory = *name != 0 && name[strlen(name) - 1] == '/';
   if (is_directory) MUST(mkdirat(directory, name, 0700));
-  int fd = openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
+  int fd =
+      openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
   MUST(fd);
   for (ssize_t written; *content != 0; content += written) MUST(written = write(fd, content, strlen(content)));
   MUST(set_owner(fd, user));
@@ -28,7 +37,8 @@ static void create_entry(int directory, const char *name, const char *content, c
  */
 void fill_directory(const struct spec *spec, int directory) {
   MUST(directory);
-  for (char **entry = spec->entries; entry[0] != NULL && entry[1] != NULL; entry += 2) create_entry(directory, entry[0], entry[1], spec->user);
+  for (char **entry = spec->entries; entry[0] != NULL && entry[1] != NULL; entry += 2)
+    create_entry(directory, entry[0], entry[1], spec->user);
   struct stat found;
   int from = open(spec->file, O_RDONLY | O_CLOEXEC);
   MUST(from);
@@ -50,7 +60,7 @@ void fill_directory(const struct spec *spec, int directory) {
   close(to);
 }
 
-/* Removes fewer than `*left` entries. It follows no link and enters only directories of `owner`. Closes the descriptor. */
+/* Removes fewer than `*left` entries. Follows no link, enters only directories of `owner`, closes `directory`. */
 static int remove_entries(int directory, uid_t owner, int *left) {
   struct stat found;
   DIR *entries = fstat(directory, &found) == 0 && found.st_uid == owner ? fdopendir(directory) : NULL;
