@@ -68,7 +68,7 @@ export class Allocation {
     return null;
   }
 
-  /** The partition's counters, which outlast its last process. Null if none has a value. */
+  /** Reads the partition's counters, which remain readable after its last process exits. Null if none has a value. */
   async cacheUse(): Promise<CacheUse | null> {
     if (this.#lease === null) return null;
     const use = await this.#deps.partitions.observe(this.#lease);

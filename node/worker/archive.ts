@@ -11,33 +11,36 @@ import { resolveLinks } from '../bundle/paths.ts';
 import type { Owner } from './workspace/work-directory.ts';
 
 const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };
-/** This much of the file that is started is searched for a `#!` line and for handlers. */
+/** How much of the entry file is searched for a `#!` line and for handlers. */
 const HEAD_BYTES = 256 * 1024;
-/** A link can lead to any file, so the head of each is kept, but only enough for a `#!` line. */
+/** The entry may be a link to any file, so the head of every file is kept, but only enough for a `#!` line. */
 const LINKED_HEAD_BYTES = 512;
 
 export const isArchive = (fileName: string): boolean => formatOf(fileName) !== null;
 
 export interface UnpackOrder {
-  /** Of the archive. */
+  /** The path of the archive. */
   readonly path: string;
-  /** Says what kind of archive it is. */
+  /** Its extension determines the archive format. */
   readonly fileName: string;
   readonly entry: string;
-  /** Where to; null: it is only looked at. It is the daemon's alone until all is in it. */
+  /** The destination, or null to validate only. Only the daemon may access it until unpacking is complete. */
   readonly directory: string | null;
   readonly owner: Owner;
-  /** Asked again and again: throws when it shall not go on. */
+  /** Called repeatedly. It throws to abort the unpacking. */
   readonly check: () => void;
 }
 
 export interface Unpacked {
   readonly bytes: number;
-  /** How the file that is started begins. */
+  /** The first bytes of the entry file. */
   readonly head: Uint8Array;
 }
 
-/** Failure: a clause that says what is wrong with the archive. @throws what the disk refuses, and what `check` throws */
+/**
+ * Unpacks or validates an archive. A failure says what is wrong with the archive.
+ * @throws file system errors, and whatever `check` throws
+ */
 export async function unpack(order: UnpackOrder): Promise<Outcome<Unpacked, string>> {
   let stopped: unknown = null;
   const check = () => {

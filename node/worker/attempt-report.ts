@@ -1,4 +1,4 @@
-/** What is told of an attempt that is over. Pure. */
+/** Builds the report of a finished attempt. Pure. */
 
 import { constants } from 'node:os';
 import { AttemptReport, type AttemptResult, type Dispatch } from '../../protocols/schema/attempt.ts';
@@ -11,7 +11,7 @@ import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './exec/executor
 
 export type StopCause = 'cancelled' | 'timed_out';
 
-/** How it came out: nothing was started, or it ran. */
+/** The outcome of an attempt: either the launch failed, or the program ran and ended. */
 export type AttemptEnding =
   | { readonly launched: null; readonly failure: LaunchFailure }
   | {
@@ -26,17 +26,17 @@ export type AttemptEnding =
 const NOT_STARTED_STATUS = 127;
 
 export interface AttemptContext {
-  /** How its ways were held. */
+  /** How its cache ways were enforced. */
   readonly standing: Standing;
-  /** Limit of its memory bandwidth; null: none. */
+  /** Its memory bandwidth limit, or null for none. */
   readonly bandwidthPercent: number | null;
   /** See `Lease`. */
   readonly usualWays: number | null;
   /** See `CoRunnerTracker`. */
   readonly neighbours: number;
-  /** Why it was ordered to stop, null when it wasn't. */
+  /** Why it was told to stop, or null if it was not. */
   readonly cause: StopCause | null;
-  /** What its counters said; null when they said nothing. */
+  /** The readings of its cache counters, or null if there are none. */
   readonly cacheUse: CacheUse | null;
   readonly atMs: number;
   /** The last-level cache that it ran on. */
@@ -55,15 +55,15 @@ export function attemptReport(
   return { runId, attempt, term, atMs: context.atMs, result, ...verdict, ...elsewhere };
 }
 
-/** Whether the program never began, for what this node lacks. */
+/** Whether the program failed to start because of something that this node lacks. */
 const isOfNode = (ending: AttemptEnding): boolean =>
   ending.launched === null
     ? ['NOT_FOUND', 'NOT_EXECUTABLE', 'NOT_STARTED'].includes(ending.failure.code)
     : ending.end.isUnexecuted === true;
 
 /**
- * What is reported if any of it is out of bounds, such as counts that the program itself wrote: no master could take
- * the report, and nobody would ever hear that the run is over.
+ * Replaces an invalid report with a failure. A report can be invalid because the program writes its own profiler
+ * counts, for example. Every master would reject it, and the run would never finish.
  */
 export function sound(report: AttemptReport): AttemptReport {
   const fits: boolean = isValid(AttemptReport, report);
@@ -88,7 +88,7 @@ function judge(
   const isIncomplete = problem !== undefined && (killed || cause !== null);
   if (outOfMemoryAtBytes !== null && (exitStatus !== 0 || isIncomplete) && cause === null)
     return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, dispatch) };
-  // A program that ended by itself just before it would have been killed has its own result.
+  // A program that exited by itself just before the kill keeps its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
     if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch.timeLimitMs) };
     if (overDisk !== null && cause === null) return { state: 'failed', error: overDisk };
@@ -136,7 +136,7 @@ function describeFailure(exitStatus: number, signal: string | null): string {
   return `the program ended with exit status ${exitStatus}${reading}; see its standard error`;
 }
 
-/** Shells say so of what they waited for, and anybody may say it of himself. */
+/** A shell exits with 128 + N if signal N killed its child, but a program may also choose that status itself. */
 function readStatus(exitStatus: number): string {
   const [name] = Object.entries(constants.signals).find(([, number]) => 128 + number === exitStatus) ?? [];
   if (name === undefined) return '';
@@ -180,7 +180,7 @@ function toResult(
   };
 }
 
-/** Adds what the instrument says. A run that was to be measured, and wasn't, has failed at what it was for. */
+/** Adds the profiler's measurement. A profiling run that could not be measured is reported as failed. */
 export function withReading(report: AttemptReport, reading: Outcome<Measurement, string>): AttemptReport {
   if (report.state !== 'succeeded' || report.result === null) return report;
   if (reading.ok) return { ...report, result: { ...report.result, measurement: reading.value } };

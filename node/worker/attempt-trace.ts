@@ -4,18 +4,18 @@ import type { Clock } from '../lib/ports.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
 
 export interface AttemptTraceDependencies {
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is off. */
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
 }
 
-/** Where the time of one attempt goes on its node: all of it, its steps, and among them its program. */
+/** Records the spans of one attempt on its node: the whole attempt, its steps, and the program's execution. */
 export class AttemptTrace {
   readonly #deps: AttemptTraceDependencies;
   readonly #dispatch: Dispatch;
-  /** Of the whole attempt. Absent: nobody traces it, or this node doesn't. */
+  /** The span of the whole attempt. Absent if the run is not traced or tracing is off on this node. */
   readonly #at: TraceParent | undefined;
-  /** What its program is told that it belongs to. Absent: nothing. */
+  /** The trace context that the program receives, if there is one. */
   readonly program: TraceParent | undefined;
   readonly #fromMs: number;
 
@@ -33,7 +33,7 @@ export class AttemptTrace {
     return traced(this.#deps, { cause: this.#at, name }, work, errorOf);
   }
 
-  /** @param report null: nothing is reported of it */
+  /** @param report null if the attempt ended without a report */
   end(report: AttemptReport | null): void {
     const { tracing, clock } = this.#deps;
     if (tracing === undefined || this.#at === undefined || this.program === undefined) return;

@@ -1,4 +1,4 @@
-/** One attempt of a run, from the reservation of its ways to the report that is handed in. */
+/** One attempt of a run, from the reservation of its ways to its report. */
 import type {
   AttemptReport,
   CapturedOutput,
@@ -20,7 +20,7 @@ import type { ProcessPool } from './handlers/process-pool.ts';
 import type { Turn } from './lanes.ts';
 import type { Instrument } from './profilers/types.ts';
 
-/** Why a worker won't take a dispatch. The master queues the run again, except after `STALE`. */
+/** Why a worker rejects a dispatch. The master requeues the run, except after `STALE`. */
 export interface DispatchRefusal {
   readonly code:
     | 'STALE'
@@ -36,7 +36,7 @@ export interface DispatchRefusal {
 export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly launcher: Executor;
   readonly pool: ProcessPool;
-  /** Failure: a sentence that says why not here. */
+  /** Finds a profiler. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly allocation: Allocation;
   readonly topology: Pick<Topology, 'cpuModel'>;
@@ -44,9 +44,11 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly onStarted: (atMs: number) => void;
 }
 
-/** A program that ends sooner isn't told to have started: its report says when, and each telling is a commit. */
+/**
+ * A program that ends sooner gets no start notice. Each notice costs a Raft commit, and the report has the start time.
+ */
 export const START_IS_TOLD_AFTER_MS = 50;
-/** The longest that a timer of Node can wait; a run that may take longer than 24 days isn't limited. */
+/** The longest delay that Node's timers support, about 24 days. A longer time limit is not enforced. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 /** For deployed functions. It has no effect where the driver cannot send SIGTERM. */
 const DEFAULT_GRACE_MS = 2_000;
@@ -54,7 +56,7 @@ const DEFAULT_GRACE_MS = 2_000;
 export class Attempt {
   readonly dispatch: Dispatch;
   readonly domain: LlcDomain;
-  /** What the master was or will be told; set by the worker that holds it. */
+  /** The response to the dispatch. The worker sets it. */
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
   /** Acquired and released by the worker. */
   readonly allocation: Allocation;
@@ -81,12 +83,12 @@ export class Attempt {
     this.#deps = dependencies;
   }
 
-  /** Resolves when nothing of it is left on this node. */
+  /** Resolves when the attempt has released everything that it held on this node. */
   get gone(): Promise<void> {
     return this.#gone.promise;
   }
 
-  /** Aborts when nobody wants the result any more. */
+  /** Aborts when the result is no longer needed. */
   get abandoned(): AbortSignal {
     return this.#abandon.signal;
   }
@@ -104,19 +106,19 @@ export class Attempt {
     else this.#kill.abort();
   }
 
-  /** Stops it and gives up its result. */
+  /** Kills the attempt and discards its result. */
   abandon(): void {
     this.turn?.withdraw();
     this.#abandon.abort();
     this.#kill.abort();
   }
 
-  /** Whether it is sure that neither a process nor its directory is left. */
+  /** Whether its processes and its directory are known to be gone. */
   get isGone(): boolean {
     return this.#end?.isGone === true;
   }
 
-  /** Reserves a resident process, or else a user for a process of its own. It needs the ways first. Null on success. */
+  /** Reserves a resident process, or else a user for a new process. Acquire the ways first. Null on success. */
   reserveProcess(): Promise<DispatchRefusal | null> {
     const { launcher, pool, clock } = this.#deps;
     if (launcher.launchResident === undefined || !mayBorrow(this.dispatch))
@@ -132,8 +134,8 @@ export class Attempt {
   }
 
   /**
-   * Resolves when the program is over and nothing of it is alive. Null: there was no room for it here, or nobody
-   * knows how it ended, of which nothing is told; the master finds it gone and queues it again.
+   * Runs the program, and resolves when all its processes are dead. Null means that the disk was full or the outcome
+   * is unknown. Nothing is reported then: the master finds the attempt missing and requeues the run.
    */
   async carryOut(filePath: string | null, outputLimitBytes: number): Promise<AttemptReport | null> {
     const { clock, instrument: find, onStarted } = this.#deps;

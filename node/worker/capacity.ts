@@ -1,11 +1,11 @@
-/** What a worker lends and to whom, as it is gossiped. */
+/** The worker's free and allocated cache ways, as published by gossip. */
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Partitions } from '../llc/partitions/types.ts';
 import type { Topology } from '../llc/types.ts';
 
 export type WorkerCapacity = Pick<CapacityNotice, 'domains' | 'runs'>;
 
-/** All of one moment: what is free and who has the rest add up to what can be lent at all. */
+/** Reads one consistent snapshot, so that the free and the allocated ways add up to the total. */
 export function describeCapacity(
   topology: Pick<Topology, 'domains'>,
   partitions: Pick<Partitions, 'view'>,

@@ -1,9 +1,9 @@
-/** How many other programs each one had beside it in its last-level cache. */
+/** Tracks how many other programs shared each program's last-level cache. */
 import type { Clock } from '../lib/ports.ts';
 
 interface Account {
   readonly programs: number;
-  /** Programs times milliseconds, up to `atMs`. */
+  /** The integral of `programs` over time up to `atMs`, in program-milliseconds. */
   readonly sum: number;
   readonly atMs: number;
 }
@@ -16,7 +16,10 @@ export class CoRunnerTracker {
     this.#clock = clock;
   }
 
-  /** @returns to be called once, when the program is over: tells how many others there were on average, to two places */
+  /**
+   * Registers a program. Call the result once when the program ends: it returns the time-weighted mean number of other
+   * programs, rounded to two decimals.
+   */
   enter(domain: number): () => number {
     const from = this.#count(domain, 1);
     return () => {

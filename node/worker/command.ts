@@ -1,4 +1,4 @@
-/** From the text of a command to a program and its arguments: split like a shell would, run by none. */
+/** Splits a command into a program and its arguments, with a shell's quoting rules but without running a shell. */
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { delimiter, isAbsolute, join, resolve } from 'node:path';
@@ -13,7 +13,7 @@ export interface CommandFailure {
   readonly message: string;
 }
 
-/** The words of `command`; the first names a program and is not empty. Pure. */
+/** Returns the words of `command`. The first names the program and is never empty. Pure. */
 export function splitCommand(command: string): Outcome<readonly string[], CommandFailure> {
   const bad = (message: string) => fail<CommandFailure>({ code: 'BAD_COMMAND', message });
   if (command.length > MAX_COMMAND_BYTES) {
@@ -40,9 +40,10 @@ export function splitCommand(command: string): Outcome<readonly string[], Comman
 }
 
 /**
- * Absolute path of `program`: through `searchPath` (as in PATH), or from `directory` when it contains a slash.
- * @param allows whether a path may be named. One that may not is as good as not there: what is in closed directories is
- *   not told by telling why. @default all may
+ * Returns the absolute path of `program`. A name with a slash is resolved against `directory`, and any other is looked
+ * up in `searchPath`, which has the format of PATH.
+ * @param allows whether the user may access a path. A forbidden path is reported as missing, so that the error reveals
+ * nothing about private directories. By default all paths are allowed.
  */
 export async function resolveProgram(
   program: string,
@@ -52,7 +53,7 @@ export async function resolveProgram(
 ): Promise<Outcome<string, CommandFailure>> {
   const candidates = program.includes('/')
     ? [resolve(directory, program)].filter(allows)
-    : // Relative entries of PATH would name another place than they did for whoever wrote them.
+    : // Skip relative entries of PATH, which were meant for a different working directory.
       searchPath.split(delimiter).flatMap((entry) => (isAbsolute(entry) ? [join(entry, program)] : []));
   const found = await Promise.all(candidates.map((path) => isFile(path)));
   const files = candidates.filter((_, index) => found[index]);
@@ -73,7 +74,7 @@ type Word = ReturnType<typeof parse>[number] | { readonly variable: string };
 
 function parseWords(command: string): readonly Word[] {
   try {
-    // A variable becomes an object, so that it is refused instead of silently being empty; a lone "$" stays one.
+    // Variables become objects, so that they are rejected and not expanded to nothing. A lone "$" stays literal.
     return parse(command, (name) => (name === '' ? '$' : { variable: name }) as never);
   } catch {
     return [{ variable: '{' }];
@@ -95,8 +96,8 @@ function explainSyntax(entry: Exclude<Word, string>): string {
 }
 
 /**
- * Refuses what `shell-quote` passes over in silence (a quote without its partner, a backslash at the end, a backtick),
- * and rewrites two escapes that it doesn't know: of the signs of a pattern, and of a backtick between double quotes.
+ * Rejects what `shell-quote` silently accepts: an unclosed quote, a trailing backslash, a backtick. Also rewrites two
+ * escapes that it does not understand: escaped glob characters, and an escaped backtick inside double quotes.
  */
 function checkQuotes(command: string): Outcome<string, string> {
   let quote: string | null = null;

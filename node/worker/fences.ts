@@ -1,12 +1,12 @@
-/** Remembers the newest dispatch of each run, so that orders of deposed masters, or late ones, are known as stale. */
+/** Remembers the newest dispatch of each run, in order to reject late dispatches and those of deposed masters. */
 
-/** Ordered by term, then by attempt: two masters may have given the same attempt number to different orders. */
+/** Ordered by term and then by attempt, because two masters may use one attempt number for different dispatches. */
 export interface Fence {
   readonly term: number;
   readonly attempt: number;
 }
 
-/** `same`: this very order was accepted before. An order that was refused may come again and is `newer` again. */
+/** `same` means that this dispatch was already accepted. A rejected dispatch that is sent again is `newer` again. */
 export type FenceVerdict = 'newer' | 'same' | 'stale';
 
 export class Fences {
@@ -15,12 +15,12 @@ export class Fences {
   /** Reused between evictions, because a new iterator would first skip every deleted entry. */
   #oldest: Iterator<string, undefined> | null = null;
 
-  /** Of more than `limit` runs those that were longest unheard of are forgotten. */
+  /** Beyond `limit` runs, the least recently seen are forgotten. */
   constructor(limit: number) {
     this.#limit = limit;
   }
 
-  /** Judges a dispatch and, if it is newer, makes all older ones stale. The first of a run is `newer`. */
+  /** Classifies a dispatch. A newer one makes all older ones stale. The first dispatch of a run is `newer`. */
   judge(runId: string, fence: Fence): FenceVerdict {
     const seen = this.#seen.get(runId);
     const order = seen === undefined ? 1 : compare(fence, seen);
@@ -30,7 +30,7 @@ export class Fences {
     return 'newer';
   }
 
-  /** This order is known when it comes again. It has no effect when a newer one was seen since it was judged. */
+  /** Records a dispatch as accepted, so that a repeat is `same`. Does nothing if a newer one has been seen since. */
   accept(runId: string, fence: Fence): void {
     const seen = this.#seen.get(runId);
     if (seen === undefined || compare(fence, seen) >= 0) this.#put(runId, fence, true);

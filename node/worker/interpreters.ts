@@ -1,13 +1,13 @@
-/** Which interpreters programs would not find on this node, so that the master needn't try a run to learn it. */
+/** Tracks which interpreters this node lacks, so that the master knows without first trying a run here. */
 import type { Cancel, Clock } from '../lib/ports.ts';
 import { resolveProgram } from './command.ts';
 
-/** What is installed or removed is known after so long. */
+/** The scan interval, which bounds how long an installation or removal goes unnoticed. */
 const PERIOD_MS = 15_000;
 
 export interface InterpretersOptions {
   readonly names: readonly string[];
-  /** As in PATH. */
+  /** In the format of PATH. */
   readonly searchPath: string;
 }
 
@@ -27,11 +27,11 @@ export class Interpreters {
     return this.#missing;
   }
 
-  /** Resolves after the first look. The next is due when one is over: a directory that hangs gathers none. */
+  /** Resolves after the first scan. Each scan schedules the next, so scans do not pile up if a directory hangs. */
   async start(): Promise<void> {
     const { names, searchPath } = this.#options;
     const missing: string[] = [];
-    // One by one, since the log waits for the same few threads.
+    // Check one at a time, because the Raft log needs the same small thread pool.
     for (const name of names) if (!(await resolveProgram(name, searchPath, '/')).ok) missing.push(name);
     this.#missing = missing;
     if (!this.#isStopped) this.#cancel = this.#clock.after(PERIOD_MS, () => void this.start());

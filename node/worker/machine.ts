@@ -1,4 +1,4 @@
-/** What the machine has and how busy it is. */
+/** Reads the machine's CPU count, memory and load. */
 
 import { readFileSync } from 'node:fs';
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
@@ -9,10 +9,10 @@ import { findOwnCgroup } from './isolation/cgroup-tree.ts';
 
 export type MachineReading = Pick<CapacityNotice, 'cpus' | 'memoryBytes' | 'freeMemoryBytes' | 'load1'>;
 
-/** The daemon only ever moves to a child of this group. */
+/** The cgroup at startup. The daemon only ever moves to a child of it. */
 let startGroup: string | null | undefined;
 
-/** The lowest limit of the daemon's control group and its ancestors. Node reads only the leaf, which has none. */
+/** The lowest memory limit of the daemon's cgroup and its ancestors. Node reads only the leaf, which has none. */
 function inheritedLimitBytes(): number {
   if (startGroup === undefined) startGroup = findOwnCgroup();
   let lowest = Number.POSITIVE_INFINITY;
@@ -24,15 +24,15 @@ function inheritedLimitBytes(): number {
   return lowest;
 }
 
-/** Memory of the machine, or of the control group that the daemon is confined to. */
+/** The machine's memory, or the limit of the daemon's cgroup if that is lower. */
 export function machineMemoryBytes(): number {
   const total = Math.min(totalmem(), inheritedLimitBytes());
-  // Zero or beyond the machine's memory: not confined.
+  // A limit of zero, or above the machine's memory, means that there is no limit.
   const limit = process.constrainedMemory();
   return limit > 0 && limit < total ? limit : total;
 }
 
-/** The CPUs are those that this process may use; the free memory counts caches that the kernel would give up. */
+/** Counts only the CPUs that this process may use. Free memory includes caches that the kernel can reclaim. */
 export function readMachine(): MachineReading {
   const memoryBytes = machineMemoryBytes();
   return {

@@ -1,10 +1,10 @@
-/** Hands in reports, again and again, until a master takes them: a result outlives the master that asked for it. */
+/** Retries each report until a master accepts it, so that a result survives a change of master. */
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import { type BackOffRange, backOff, spread } from '../lib/back-off.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
 
-/** `retry`: nobody could be asked, or nobody who may decide. */
+/** `retry` means that no master was reachable, or that the node reached could not decide. */
 export type Delivery = 'accepted' | 'stale' | 'retry';
 
 const RETRY: BackOffRange = { firstMs: 100, longestMs: 5000 };
@@ -24,13 +24,13 @@ export class Outbox {
     this.#deps = dependencies;
   }
 
-  /** Null when it was given up, because `abandon` aborted or the outbox was stopped. Never rejects. */
+  /** Resolves with null if `abandon` aborts or the outbox stops first. Never rejects. */
   async send(report: AttemptReport, abandon: AbortSignal): Promise<'accepted' | 'stale' | null> {
     const { clock, random, logger } = this.#deps;
     const quit = AbortSignal.any([abandon, this.#stop.signal]);
     const { runId, attempt } = report;
     for (let failures = 0; !quit.aborted; failures++) {
-      // A delivery that hangs must not hold up the end of the daemon.
+      // A delivery that hangs must not delay the daemon's shutdown.
       const delivery = await unlessAborted(quit, this.#try(report));
       if (delivery === 'accepted' || delivery === 'stale') return delivery;
       const delayMs = spread(backOff(RETRY, failures), random);
@@ -40,7 +40,7 @@ export class Outbox {
     return null;
   }
 
-  /** Gives up everything that is waiting. */
+  /** Abandons all pending reports. */
   stop(): void {
     this.#stop.abort();
   }
@@ -55,7 +55,10 @@ export class Outbox {
   }
 }
 
-/** Null as soon as `signal` aborts. Leaves no listener: for one, Node would keep a signal made of others for ever. */
+/**
+ * Resolves with null as soon as `signal` aborts. It removes its listener, because Node never collects a signal from
+ * `AbortSignal.any` that still has one.
+ */
 export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T | null> {
   const aborted = Promise.withResolvers<null>();
   const giveUp = () => aborted.resolve(null);

@@ -1,4 +1,4 @@
-/** Carries out the attempts that masters dispatch to this node, inside the ways that they reserve. */
+/** Executes the attempts that masters dispatch to this node, in the cache ways that they reserve. */
 
 import type {
   AttemptReport,
@@ -29,7 +29,7 @@ import { type Delivery, Outbox } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
 
 export interface WorkerOptions {
-  /** Kept of each output stream of a run, bytes. @default 1048576 */
+  /** How many bytes of each output stream of a run are captured. @default 1048576 */
   readonly outputLimitBytes?: number;
 }
 
@@ -39,23 +39,26 @@ export interface WorkerDependencies {
   readonly logger: Logger;
   readonly topology: Topology;
   readonly launcher: Executor;
-  /** Lends the ways; the worker starts and stops it. */
+  /** Allocates cache ways. The worker starts and stops it. */
   readonly partitions: Partitions;
-  /** For a run that is to be measured. Failure: a sentence that says why not here. */
+  /** Finds the profiler for a profiling run. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
-  /** Why no run is started now for want of room on the disk; null: there is room. */
+  /** Why the disk is too full to start runs, or null if it has enough space. */
   readonly shortage: () => string | null;
-  /** Path of the task's file, fetched if need be; null when no member gave it. Settles soon after an abort. */
+  /**
+   * Returns the path of the task's file, fetching it if needed. Null if no member supplied it. Settles soon after an
+   * abort.
+   */
   readonly taskFile: (dispatch: Dispatch, signal: AbortSignal) => Promise<string | null>;
-  /** Free ways or runs have changed. */
+  /** Called when the free ways or the runs have changed. */
   readonly onChange: () => void;
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is off. */
   readonly tracing?: Tracing;
   readonly deliverStarted: (notice: StartedNotice) => void;
   readonly deliverReport: (report: AttemptReport) => Promise<Delivery>;
 }
 
-/** Runs whose newest dispatch is remembered. */
+/** The number of runs whose newest dispatch is remembered. */
 const FENCES = 65536;
 const DEFAULT_OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const STOPPING = 'this node is stopping';
@@ -71,9 +74,9 @@ export class Worker implements AsyncDisposable {
   readonly #pool: ProcessPool;
   readonly #sites: SiteSet;
   readonly #attempts = new Set<Attempt>();
-  /** What was killed because this node leaves. */
+  /** The attempts that were killed because this node is leaving. */
   #given: readonly HeldAttempt[] = [];
-  /** `leaving`: what it holds is carried out, nothing new is taken. */
+  /** While `leaving`, the worker finishes its attempts and accepts no new ones. */
   #state: 'new' | 'running' | 'leaving' | 'stopping' = 'new';
   #stopped: Promise<void> | null = null;
 
@@ -92,7 +95,7 @@ export class Worker implements AsyncDisposable {
     return this.#sites;
   }
 
-  /** Sweeps what an earlier start of the daemon left; only then are dispatches taken. */
+  /** Cleans up after the previous daemon process, and only then accepts dispatches. */
   async start(): Promise<void> {
     await this.#deps.launcher.start();
     await this.#deps.partitions.start();
@@ -106,24 +109,24 @@ export class Worker implements AsyncDisposable {
     this.#pool.forgetTask(taskId);
   }
 
-  /** Kills all attempts and reports none. Others may follow: a node that was removed may be let in again. */
+  /** Kills all attempts and reports none. New dispatches are still accepted, because a removed node may rejoin. */
   abandonAll(): void {
     for (const attempt of this.#attempts) attempt.abandon();
   }
 
-  /** From now on dispatches are refused. */
+  /** Rejects all further dispatches. */
   leave(): void {
     if (this.#state === 'running') this.#state = 'leaving';
   }
 
-  /** Resolves when nothing is held. */
+  /** Resolves when the worker has no attempts. */
   async idle(): Promise<void> {
     while (this.#attempts.size > 0) await Promise.all([...this.#attempts].map((attempt) => attempt.gone));
   }
 
   /**
-   * Kills all attempts; resolves, once nothing is left of them, with what they were. In name they stay held: a master
-   * that found them missing before it is told would count it against their runs.
+   * Kills all attempts, and resolves with their ids once they are gone. `held` keeps listing them, because a master
+   * that found them missing before they are handed back would count them as failed attempts.
    */
   async giveBack(): Promise<readonly Fence[]> {
     this.#given = this.held().map((held) => ({ ...held, phase: 'reporting' }));
@@ -132,7 +135,7 @@ export class Worker implements AsyncDisposable {
     return this.#given.map(({ runId, attempt, term }) => ({ runId, attempt, term }));
   }
 
-  /** Kills all attempts and reports none: the master notices that this node is gone and queues them again. */
+  /** Kills all attempts and reports none. The master notices that this node is gone and requeues their runs. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
     return this.#stopped;
@@ -143,8 +146,9 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Ok: the attempt is held, and a report will follow. The same order again is ok and changes nothing; a newer one of
-   * the same run kills the older. Ways are held until the program is over; a result that waits for a master holds none.
+   * Success means that the attempt is accepted and a report will follow. Repeating a dispatch has no effect, and a
+   * newer dispatch of the same run kills the older. The ways are released when the program ends, not when the report
+   * is delivered.
    */
   dispatch(dispatch: Dispatch): Promise<Outcome<void, DispatchRefusal>> {
     const { runId, attempt: number, term } = dispatch;
@@ -176,9 +180,9 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Ends this attempt or an older one, never a newer one, which another master may have brought. False when none runs
-   * here. It is reported as cancelled.
-   * @param term null: not known, so only an attempt with this very number is meant
+   * Cancels this attempt or an older one, but never a newer one, which another master may have dispatched. Returns
+   * false if no such attempt is running here. A stopped attempt is reported as cancelled.
+   * @param term null if unknown, in which case the attempt number must match exactly
    */
   cancel(runId: string, attempt: number, term: number | null = null): boolean {
     const isMeant = ({ dispatch }: Attempt): boolean =>
@@ -197,7 +201,7 @@ export class Worker implements AsyncDisposable {
     return [...this.#given, ...living];
   }
 
-  /** What an attempt has written so far, from byte `offset` of what is kept; null when it isn't held. */
+  /** Returns the output captured so far from byte `offset` on, or null if the worker does not have the attempt. */
   output(
     runId: string,
     attempt: number,
@@ -211,17 +215,17 @@ export class Worker implements AsyncDisposable {
     return describeCapacity(this.#deps.topology, this.#deps.partitions);
   }
 
-  /** Everything between a dispatch and the answer to it. */
+  /** Acquires what the attempt needs and starts it. The result is the response to the dispatch. */
   async #accept(attempt: Attempt, older: readonly Attempt[]): Promise<Outcome<void, DispatchRefusal>> {
     const { dispatch } = attempt;
-    // Two attempts of a run may bear the same number and so the same working directory.
+    // Two attempts of a run may have the same number, and therefore the same run directory.
     await Promise.all(older.map((other) => other.gone));
     if (attempt.turn !== null && !(await attempt.turn.granted)) return this.#decline(attempt, LANE_BUSY);
     const noWays = attempt.abandoned.aborted
       ? null
       : await attempt.trace.step('partition', () => attempt.allocation.acquireWays(), messageOf);
     if (noWays !== null) return this.#decline(attempt, noWays);
-    // Both wait for the disk, however shortly: at once.
+    // Both steps wait for the disk, so run them concurrently.
     const [noUser, file] = attempt.abandoned.aborted
       ? [null, null]
       : await Promise.all([
@@ -297,12 +301,12 @@ export class Worker implements AsyncDisposable {
     attempt.turn?.end();
   }
 
-  /** Of two terms' attempts with the same number the one that wasn't given up. */
+  /** If attempts of two terms have the same number, this returns the one that was not abandoned. */
   #find(runId: string, attempt: number): Attempt | undefined {
     return this.#ofRun(runId).find((held) => held.dispatch.attempt === attempt);
   }
 
-  /** Those that weren't given up. */
+  /** The attempts of a run that were not abandoned. */
   #ofRun(runId: string): Attempt[] {
     return [...this.#attempts].filter((held) => held.dispatch.runId === runId && !held.abandoned.aborted);
   }

@@ -1,6 +1,6 @@
 /**
- * Helpers with the rights of a run's user. What that user has alive may stop or kill them at any moment: so each is
- * bounded in time, and ended by root.
+ * Runs helper programs as a run's user. That user's processes can stop or kill a helper at any time, so each helper
+ * has a timeout, after which root kills it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,12 +17,11 @@ export interface HelperOptions {
 }
 
 /**
- * Runs a helper as `user`, or as the daemon's own (null). Resolves to its exit status; null: it was killed, by its user
- * or for its time.
+ * Runs a helper as `user`, or as the daemon's user if that is null. Resolves with its exit status, or with null if it
+ * was killed or timed out.
  *
- * It is `setpriv` that becomes the user, in a process of its own: with the options of `spawn` the child would change
- * its user before its exec, for which the daemon waits with all that it does, and which programs of that user could
- * stop.
+ * `setpriv` switches the user. With the `uid` option of `spawn`, the child would switch before its exec. The daemon's
+ * event loop blocks until that exec, so a program of that user could freeze the daemon by stopping the child.
  */
 export async function actAs(
   user: Ids | null,

@@ -1,9 +1,4 @@
-/**
- * The process port of the worker: `process-launcher.ts` starts real programs, unit tests bring a fake.
- *
- * marks     the environment variables by which every process of one attempt is known, whatever became of its parents
- * swept     nothing that the program started is alive, its working directory is gone
- */
+/** The worker's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
 import type { AttemptResult, CapturedOutput, Dispatch } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
@@ -13,7 +8,7 @@ import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { LentUser } from '../isolation/types.ts';
 import type { Instrument } from '../profilers/types.ts';
 
-/** One program to start; the task's file has `fileName` in the working directory, or is unpacked there. */
+/** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
 export interface LaunchOrder
   extends Pick<
     Dispatch,
@@ -49,17 +44,17 @@ export interface LaunchOrder
   > {
   /** The task's file on this node; it is copied. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
-  /** Lent by `lendUser` for this run and attempt. */
+  /** The user that was allocated for this attempt. */
   readonly user: LentUser;
-  /** CPUs to pin it to, ascending. */
+  /** The CPUs to pin it to, in ascending order. */
   readonly cpus: readonly number[];
-  /** Kept of each stream, bytes. */
+  /** How many bytes of each output stream are captured. */
   readonly outputLimitBytes: number;
-  /** What the program is started under, and what is shown its working directory at the end. @default null */
+  /** A profiler that wraps the program and reads the run directory afterwards. @default null */
   readonly instrument?: Instrument | null;
   /**
-   * Puts the process where it belongs, called before the program's first instruction. Its children follow. When it
-   * rejects, the program isn't started.
+   * Moves the process into its cache partition before the program's first instruction. Children inherit the partition.
+   * If this rejects, the program is not started.
    */
   readonly enter?: ((pid: number) => Promise<void>) | null;
   /** Whether the process is started for direct calls. @default false */
@@ -74,7 +69,7 @@ export interface ResidentHooks {
   connect(paths: readonly string[]): void;
   /** Called when the process exists. */
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
-  /** Suspends it although it has work, or lets it continue. */
+  /** Suspends the process even though it has work, or resumes it. */
   readonly setPaused: (isPaused: boolean) => void;
   /** Whether it has been frozen for so long that its memory and disk use need no regular checks. */
   readonly isIdle: () => boolean;
@@ -84,14 +79,14 @@ export interface ResidentHooks {
 export const usesBundle = ({ deployment, build }: Pick<Dispatch, 'deployment' | 'build'>): boolean =>
   deployment !== undefined || build !== undefined;
 
-/** Why nothing was started; nothing is left behind. `message` says what to do. */
+/** Why a program was not started. Nothing is left behind, and `message` includes the remedy. */
 export interface LaunchFailure {
   readonly code:
     | 'BAD_COMMAND'
     | 'NOT_FOUND'
     | 'NOT_EXECUTABLE'
     | 'NOT_STARTED'
-    /** There was no room on the disk, which says nothing of the program. */
+    /** The disk was full, which is not the program's fault. */
     | 'NO_ROOM'
     | 'KILLED';
   readonly message: string;
@@ -118,24 +113,24 @@ export interface ProcessEnd {
   readonly exitStatus: number;
   readonly signal: string | null;
   readonly executionTimeNs: number;
-  /** Null: it wasn't counted. */
+  /** Null if resource usage was not measured. */
   readonly usage: ProgramUsage | null;
   readonly stdout: CapturedOutput;
   readonly stderr: CapturedOutput;
-  /** Whether the order to kill it came while it still ran. */
+  /** Whether it was still running when the kill was requested. */
   readonly killed: boolean;
   /** Whether it was sent SIGTERM while it still ran. @default false */
   readonly terminated?: boolean;
   readonly collected?: Collected;
-  /** The memory limit for which it was killed; null: it was not. */
+  /** The memory limit that it was killed for exceeding, or null. */
   readonly outOfMemoryAtBytes: number | null;
-  /** Why it was ended for what it kept on disk; null: it wasn't. */
+  /** Why it was killed for its disk use, or null if it was not. */
   readonly overDisk: string | null;
-  /** Whether its file, or the interpreter that this names, could not be executed. @default false */
+  /** Whether the exec of its file, or of the interpreter in its `#!` line, failed. @default false */
   readonly isUnexecuted?: boolean;
-  /** Whether that is because nothing can be started where it lay. @default false */
+  /** Whether the exec failed because the run directory is mounted noexec. @default false */
   readonly isNoExec?: boolean;
-  /** Whether it is sure that neither a process nor its directory is left; else whoever lends its user looks. */
+  /** Whether its processes and directory are known to be gone. If not, they are swept when its user is released. */
   readonly isGone: boolean;
 }
 
@@ -143,32 +138,34 @@ export interface LaunchedProcess {
   readonly pid: number;
   /** CPUs that it is pinned to; empty when it could not be pinned. */
   readonly cpus: readonly number[];
-  /** Whether its process stood ready before there was a run. @default false */
+  /** Whether the process came from the warm pool. @default false */
   readonly isWarm?: boolean;
-  /** When all that it needs stood ready. */
+  /** When its workspace was ready. */
   readonly preparedAtMs: number;
   readonly startedAtMs: number;
   readonly isolation: Isolation;
   /** Absent if the executor has no CPU priorities. */
   readonly priority?: ProcessPriority;
-  /** What it has written so far, from byte `offset` of what is kept. */
+  /** Returns the output captured so far, from byte `offset` on. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
   /** Sends SIGTERM. False if the program has already exited. Absent if the driver cannot send it. */
   terminate?(): boolean;
   /** Resolves when its processes are gone, before its outputs are collected. @default `ended` */
   readonly exited?: Promise<unknown>;
-  /** Resolves once it is swept; never rejects. Null: nobody knows how it ended. */
+  /** Resolves after its processes and directory are cleaned up, with null if the outcome is unknown. Never rejects. */
   readonly ended: Promise<ProcessEnd | null>;
 }
 
 export interface Executor {
-  /** Learns what the machine offers and sweeps what an earlier start of the daemon left. */
+  /** Detects what the machine supports, and cleans up after the previous daemon process. */
   start(): Promise<void>;
   /** Called when no process is left. */
   stop(): Promise<void>;
-  /** Whom an attempt runs as, until it is released. Failure: a sentence that says why none is free now. */
+  /** Allocates the user that an attempt runs as. A failure says why none is available. */
   lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>>;
-  /** An abort of `kill` kills the program and all that it started; before the start it gives `KILLED`. */
+  /**
+   * Aborting `kill` kills the program and its descendants. Before the start, it makes the launch fail with `KILLED`.
+   */
   launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
   /** As `launch`, for a long-lived handler process. Without it, every run has its own process and instances fail. */
   launchResident?(

@@ -1,4 +1,4 @@
-/** One program that the node's launcher starts, watches and ends (`node/launcher/`). */
+/** The driver that starts, watches and kills programs through the native launcher (`node/launcher/`). */
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { getSystemErrorMessage } from 'node:util';
@@ -18,7 +18,7 @@ import {
 } from './executor.ts';
 import { type CareDependencies, ProcessSupervisor } from './supervisor.ts';
 
-/** As a shell tells of a program that isn't there, and of one that can't be run (POSIX, 2.8.2). */
+/** A shell's exit statuses for a command that is missing and for one that is not executable (POSIX, 2.8.2). */
 const NOT_FOUND = 127;
 const NOT_EXECUTABLE = 126;
 const NO_SPACE: readonly number[] = [constants.errno.ENOSPC, constants.errno.EDQUOT];
@@ -36,7 +36,7 @@ export function nativeDriver(launcher: NativeLauncher, dependencies: Omit<CareDe
   };
 }
 
-/** A failure leaves nothing running. Throws when the machine has no room for a control group. */
+/** A failure leaves nothing running. Throws if the cgroup cannot be created. */
 async function startNatively(
   launcher: NativeLauncher,
   prepared: ProcessSpec,
@@ -101,7 +101,10 @@ async function startNatively(
   });
 }
 
-/** Its number, once it is where it belongs and has begun, or could not be executed, which is an end like others. */
+/**
+ * Resolves with the pid once the program is in its partition and has started. A failed exec also counts as a start,
+ * because it is reported like any other exit.
+ */
 async function readyOf(
   program: NativeProgram,
   order: LaunchOrder,
@@ -129,7 +132,7 @@ async function readyOf(
   }
 }
 
-/** Null once it is where it belongs, or why it must not go on. */
+/** Returns null once the process is in its partition, or else the launch failure. */
 export async function enterPartition(
   enter: (pid: number) => Promise<void>,
   pid: number,
@@ -162,13 +165,13 @@ function explain(refusal: Refusal): LaunchFailure {
   return { code, message: `the program could not be started: ${whyRefused(refusal)}` };
 }
 
-/** As a clause about the program. */
+/** Describes a failed start as a clause in which "it" is the program. */
 export function whyRefused({ step, errno }: Refusal): string {
   if (step === 'killed') return 'it was killed';
   return `${WHAT[step]} (${errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno)})`;
 }
 
-/** From its beginning to the moment when nothing of it is left. */
+/** Supervises the program from its start until it is cleaned up. */
 async function attend(
   program: NativeProgram,
   care: ProcessSupervisor,
@@ -209,7 +212,7 @@ async function attend(
   };
 }
 
-/** Of a program whose file, or the interpreter in whose first line, can't be executed. */
+/** The exit of a program whose file, or the interpreter in whose `#!` line, could not be executed. */
 function unexecuted({ errno }: Refusal): Ending {
   const usage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMemoryBytes: 0 };
   const exitStatus = errno === constants.errno.ENOENT ? NOT_FOUND : NOT_EXECUTABLE;

@@ -1,4 +1,4 @@
-/** The real adapter of the process port: Linux processes. */
+/** The `Executor` that runs programs as Linux processes. */
 import { realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import pMap from 'p-map';
@@ -43,38 +43,44 @@ import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
 
 export interface ProcessExecutorOptions {
-  /** Directory of the working directories; nothing else lives there. */
+  /** The parent of the run directories. It contains nothing else. */
   readonly directory: string;
-  /** The same, where programs run as another user without a sandbox, who must reach it. @default DIRECTORY */
+  /**
+   * Replaces `directory` if programs run as another user without a sandbox, because that user must be able to reach
+   * it.
+   * @default `directory`
+   */
   readonly openDirectory?: string;
-  /** What no program may see in a sandbox. @default [] */
+  /** Paths that a sandbox must never expose. @default [] */
   readonly hidden?: readonly string[];
-  /** Where programs are looked for, and their own PATH; when empty, the usual places. */
+  /** The search path for programs, which is also their PATH. If empty, the usual directories are used. */
   readonly searchPath: string;
-  /** LANG of programs. @default C.UTF-8 */
+  /** The LANG variable of programs. @default C.UTF-8 */
   readonly lang?: string;
   /** @default the daemon's own user, no limits, no sandbox */
   readonly isolation?: IsolationOptions;
 }
 
 export interface ProcessExecutorDependencies {
-  /** Starts the programs. @default null: they are started from here */
+  /** The native launcher. @default null: the daemon spawns programs itself */
   readonly native?: NativeLauncher | null;
-  /** What runs keep on disk is watched by it. @default null: by nobody */
+  /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
-  /** Why nothing large may be written now; null: it may. @default it may */
+  /** Why the disk is too full for large writes, or null if it has space. @default always null */
   readonly shortage?: () => string | null;
-  /** Called per run, because the blob store opens after the launcher exists. @default runs that need them fail */
+  /**
+   * Called for each run, because the blob store opens after the executor. @default runs that need these services fail
+   */
   readonly functions?: () => FunctionServices;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 const SWEEPS_AT_A_TIME = 4;
-/** So long a program that was found, or not, is taken to be. */
+/** How long the result of a search path lookup is cached. */
 const FOUND_MS = 1000;
 
-/** What is found out at the start. */
+/** The services that exist once `start` has finished. */
 interface Ready extends WorkspaceServices {
   readonly driver: Driver;
 }
@@ -86,9 +92,9 @@ export class ProcessExecutor implements Executor {
   readonly #deps: ProcessExecutorDependencies;
   readonly #pipes: PipePool;
   readonly #leftovers: CleanupRetry;
-  /** Of names that are looked for in the search path. */
+  /** Caches search path lookups by name. */
   readonly #found: TtlCache<Promise<Outcome<string, CommandFailure>>>;
-  /** Null: without the launcher of the node nothing stands ready. */
+  /** Null without the native launcher, which the warm pool needs. */
   readonly #warm: WarmPool | null = null;
   #warmed = 0;
   readonly #starts = { cold: 0, warm: 0 };
@@ -107,29 +113,29 @@ export class ProcessExecutor implements Executor {
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
   }
 
-  /** What of runs that are over can't be removed, and why none can be started; null: nothing. */
+  /** A health warning about run directories that cannot be removed or programs that cannot start, or null. */
   get trouble(): string | null {
     const { isolator = null } = this.#ready ?? {};
     const troubles = [this.#leftovers.trouble, isolator?.trouble, isolator?.launcher?.trouble];
     return troubles.filter((trouble) => trouble != null).join('; ') || null;
   }
 
-  /** Programs that were started, and how many of them stood ready. */
+  /** The number of cold starts and of warm starts. */
   get starts(): Readonly<Record<'cold' | 'warm', number>> {
     return this.#starts;
   }
 
-  /** Null before the start. */
+  /** Null before `start`. */
   get limitStatus(): LimitStatus | null {
     return this.#ready?.isolator.limitStatus ?? null;
   }
 
-  /** Where programs work, once that is known. */
+  /** The parent of the run directories, or null before `start`. */
   get root(): string | null {
     return this.#ready?.isolator.root ?? null;
   }
 
-  /** See `Isolator`; before the start nothing is known, so it is feared. */
+  /** See `Isolator`. Before `start` the answer is unknown, so this assumes the unsafe case. */
   get speaksAsDaemon(): boolean {
     return this.#ready?.isolator.speaksAsDaemon ?? true;
   }
@@ -152,7 +158,7 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.isRootOpen === true ? this.root : null;
   }
 
-  /** @throws IsolationError: the isolation that was asked for can't be had */
+  /** @throws IsolationError if the requested isolation is unavailable */
   async start(): Promise<void> {
     const { directory, openDirectory = directory, hidden = [], isolation = PLAIN } = this.#options;
     const { clock, logger, native = null } = this.#deps;
@@ -185,8 +191,8 @@ export class ProcessExecutor implements Executor {
   }
 
   /**
-   * Ends and removes what an earlier start of the daemon left, once, by itself or at the start. False when that was
-   * done before, or there was nothing.
+   * Kills the processes and removes the directories that the previous daemon process left. Only the first call sweeps,
+   * and `start` also calls it. Returns whether this call found anything.
    */
   async sweep(): Promise<boolean> {
     const { directory, openDirectory = directory } = this.#options;
@@ -208,11 +214,11 @@ export class ProcessExecutor implements Executor {
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
     const { directory, openDirectory = directory } = this.#options;
-    // It lies among directories of others, and is empty by now.
+    // It is empty by now, and its parent is shared with other nodes.
     if (openDirectory !== directory) await rmdir(openDirectory).catch(() => undefined);
   }
 
-  /** That a task was deleted: nothing stands ready for it any more. */
+  /** Stops the pre-warmed processes of a deleted task. */
   forgetTask(taskId: string): void {
     this.#warm?.forget(taskId);
   }
@@ -220,7 +226,7 @@ export class ProcessExecutor implements Executor {
   async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
     const lent = await this.#lendUser(runId, attempt);
     if (lent.ok || this.#warm === null) return lent;
-    // A run goes before what only waits for one.
+    // A run takes precedence over idle pre-warmed processes, so free their users.
     await this.#warm.yieldAll();
     return this.#lendUser(runId, attempt);
   }
@@ -254,7 +260,7 @@ export class ProcessExecutor implements Executor {
     return launchResident(order, listener, kill, { ...this.#ready, starts: this.#starts });
   }
 
-  /** A process that stands ready for runs like this one; null when there can be none. */
+  /** Starts a pre-warmed process for runs like this one. Null if that is not possible. */
   async #warmUp(order: LaunchOrder, end: AbortSignal): Promise<NativeProcess | null> {
     this.#warmed += 1;
     const runId = `warm${this.#warmed}`;
@@ -278,7 +284,7 @@ export class ProcessExecutor implements Executor {
     return execute({ order, kill, isWarm }, this.#ready.driver, this.#ready);
   }
 
-  /** Before any directory: what lives of a user could stop all that removes its files. */
+  /** Must precede the removal of directories, because a user's surviving processes could stop the removal helpers. */
   async #recoverUsers(): Promise<void> {
     const { isolation = PLAIN, searchPath } = this.#options;
     if (isolation.runAs === null || typeof isolation.runAs === 'string') return;
@@ -286,13 +292,13 @@ export class ProcessExecutor implements Executor {
     await recoverClaims(claims, { sweep: userSweep(this.#deps), logger: this.#deps.logger });
   }
 
-  /** How many there were. */
+  /** Returns the number of leftover runs. */
   async #sweepLeftovers(directory: string): Promise<number> {
     const { logger } = this.#deps;
     const root = await realpath(directory).catch(() => null);
     if (root === null) return 0;
     const left = await findLeftovers(root);
-    // There may be thousands, and each takes a look at all processes and a process to remove it.
+    // Limit the concurrency: there may be thousands, and each needs a scan of all processes and a helper process.
     await pMap(
       left,
       async (marks) => {

@@ -1,8 +1,10 @@
 /**
- * Kills everything that belongs to an attempt: its process group, its session, what carries its marks in the
- * environment, what stands in its working directory, and all children of these, until none is left. A program
- * would have to clear its environment, leave the directory and its session and lose its parent, all of them, to escape.
- * One with a user of its own can't: whatever is that user's is of the attempt, and all of it is killed at one blow.
+ * Kills all processes of an attempt, repeating until none is left: its process group, its session, processes with its
+ * run id and attempt in their environment, processes inside its directory, and all their descendants. To escape, a
+ * process would have to clear its environment, leave the directory and the session, and lose its parent.
+ *
+ * A run with a dedicated user cannot escape at all: every process of that user belongs to the attempt, and one kill(2)
+ * reaches them all.
  */
 import { setImmediate as breathe } from 'node:timers/promises';
 import { pause } from '../../lib/pause.ts';
@@ -17,15 +19,15 @@ import {
 } from '../../os/procfs.ts';
 import { actAs, type Ids } from './act-as.ts';
 
-/** How the processes of an attempt are known. */
+/** What identifies the processes of an attempt. */
 export interface AttemptMarks {
   readonly runId: string;
   readonly attempt: number;
   /** Absolute path without symbolic links. */
   readonly directory: string;
-  /** The process that was started, leader of its group and session; null when it isn't known. */
+  /** The process that was started, which leads its process group and session. Null if unknown. */
   readonly root: { readonly pid: number; readonly startTicks: number } | null;
-  /** Whose processes are all of this attempt; null: it shares its user with others. */
+  /** The attempt's dedicated user, or null if the user is shared. */
   readonly user: Ids | null;
 }
 
@@ -36,21 +38,21 @@ export interface ReaperDependencies {
 
 const ROUND_MS = 2;
 /**
- * So much of what programs wrote about themselves is read in one turn of the event loop, and so many processes are
- * looked at: a program can have hundreds, each with an environment of megabytes.
+ * Limits on the bytes of /proc read and the processes examined per turn of the event loop. A program can have hundreds
+ * of processes, each with megabytes of environment.
  */
 const BYTES_AT_A_TIME = 1024 * 1024;
 const PROCESSES_AT_A_TIME = 64;
-/** Processes that can't be killed (stuck in the kernel, or another user's) are given up after about this long. */
+/** How long to keep trying for processes that cannot be killed (stuck in the kernel, or owned by another user). */
 const GIVE_UP_MS = 5000;
-/** A shell that kills takes a few milliseconds, unless it is stopped. */
+/** A shell needs a few milliseconds to send the signal, unless the run stops it. */
 const BLOW_LIMIT_MS = 500;
-/** Node takes longer to start, and nobody but root can stop it then. */
+/** Node takes longer to start, but only root can stop that helper. */
 const HUNT_LIMIT_MS = 3000;
-/** Nobody's, for ever: the -1 of 16 bits; `--run-uids` can't name it. */
+/** A uid that is never assigned (-1 in 16 bits). `--run-uids` cannot include it. */
 const NOBODYS_UID = 65_535;
 
-/** Resolves when nothing of the attempt is alive; false when something could not be killed. */
+/** Resolves with true once all processes of the attempt are dead, or with false if one could not be killed. */
 export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDependencies): Promise<boolean> {
   const { clock, logger } = dependencies;
   const names = { runId: marks.runId, attempt: marks.attempt };
@@ -68,8 +70,8 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
     const { entries } = list;
     const { members, hasGone } = await findMembers(entries, { marks, root, known });
     const living = members.filter((entry) => entry.alive);
-    // What forks and ends again and again may hide between two looks; one clean look is enough where nothing moved.
-    // The dead of a user of its own tell that there was such a process.
+    // A process that keeps forking and exiting can slip through a scan, so one clean scan suffices only if nothing
+    // changed. A zombie of the dedicated user is evidence of such a process.
     const moved = list.torn || hasGone || known.size > 0 || (marks.user !== null && members.length > 0);
     if (living.length === 0 && (clean || !moved)) return true;
     clean = living.length === 0;
@@ -79,27 +81,29 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
       return living.length === 0;
     }
     killMembers(living, root, known);
-    // Where a blow came to nothing, what forks and ends may hide from the next look, too.
+    // If the user-wide kill failed, such a process may evade the next scan too.
     if (strike !== null && !(await strike())) clean = false;
     await pause(clock, ROUND_MS);
   }
 }
 
-/** After the look, never before: once the root is dead its descendants have lost the parent by which they are found. */
+/**
+ * Call this only after the scan: once the root is dead, its descendants can no longer be found through their parent.
+ */
 function killMembers(
   living: readonly ProcessEntry[],
   root: number | null,
   known: Map<number, ProcessEntry>,
 ): void {
   for (const entry of living) known.set(entry.pid, entry);
-  // One signal reaches every process of the group, also those being forked right now.
+  // One signal reaches the whole process group, including processes that are being forked.
   if (root !== null && living.some((entry) => entry.group === root)) signal(-root);
   for (const entry of living) if (entry.group !== root) killProcess(entry);
 }
 
 /**
- * Number of the group and session of the attempt. The kernel doesn't give it to another process while the group has
- * members, so that it is valid without its leader too; null once another process has it.
+ * Returns the id of the attempt's process group and session, or null if another process now has that pid. The kernel
+ * does not reuse the id while the group has members, so it stays valid after the leader exits.
  */
 function findRoot(marks: AttemptMarks): number | null {
   if (marks.root === null) return null;
@@ -107,7 +111,7 @@ function findRoot(marks: AttemptMarks): number | null {
   return leader === null || leader.startTicks === marks.root.startTicks ? marks.root.pid : null;
 }
 
-/** Looks again just before the signal, since the number may by now name another process. */
+/** Checks the start time just before the signal, because the pid may have been reused. */
 function killProcess(entry: ProcessEntry): void {
   if (readProcess(entry.pid)?.startTicks === entry.startTicks) signal(entry.pid);
 }
@@ -116,11 +120,11 @@ function signal(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // Gone already, or not ours to kill: the next round tells.
+    // The process is already gone, or we may not kill it. The next round will show which.
   }
 }
 
-/** Resolves when no process of the user is alive; false when one could not be killed. */
+/** Resolves with true once all processes of the user are dead, or with false if one could not be killed. */
 export async function killUser(user: Ids, { clock, logger }: ReaperDependencies): Promise<boolean> {
   const deadline = clock.monotonicMs() + GIVE_UP_MS;
   const strike = strikeAt(user);
@@ -142,9 +146,9 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
 }
 
 /**
- * Strikes with the rights of the user itself, whom kill(2) lets reach each of its processes in one step: also what forks
- * and ends faster than anybody can look. False when that may have come to nothing: a shell of theirs they can stop or
- * kill, too. The next blows then are of one whom they can't reach.
+ * Returns a function that calls kill(-1) as the user. That reaches all the user's processes at once, including those
+ * that fork and exit faster than a scan. The function returns false if the signal may not have been sent, because the
+ * user can stop or kill the shell that sends it. Later calls then use a helper that the user cannot signal.
  */
 function strikeAt(user: Ids): () => Promise<boolean> {
   if (user.uid === 0) throw new Error('root cannot be a per-run user');
@@ -156,7 +160,7 @@ function strikeAt(user: Ids): () => Promise<boolean> {
   };
 }
 
-/** Tells that the signal was sent, or that there was nobody to get it; the status of no shell, `setpriv` or Node. */
+/** The helper's exit status after it has called kill(2). The shell, `setpriv` and Node never use it themselves. */
 const STRUCK = 42;
 
 async function blow(user: Ids): Promise<boolean> {
@@ -165,9 +169,10 @@ async function blow(user: Ids): Promise<boolean> {
 }
 
 /**
- * A process may send signals to whom its real or effective user is, and be sent them by whom its real or saved user is
- * (kill(2)). This one takes on their user as its effective one only, and kills with nobody's as its real one: all of
- * theirs, and nothing of root's. No exec may follow, which would save the effective user; so it is no shell.
+ * A process can signal another if its real or effective uid equals the target's real or saved uid (kill(2)). This
+ * helper has the run's user as its effective uid only, and an unused uid as its real one. It can therefore kill all of
+ * the user's processes and none of root's, and the user cannot signal it. It cannot be a shell, because an exec would
+ * copy the effective uid to the saved one.
  */
 async function hunt({ uid }: Ids): Promise<boolean> {
   const script = `process.seteuid(${uid});
@@ -184,7 +189,7 @@ interface Search {
   readonly known: ReadonlyMap<number, ProcessEntry>;
 }
 
-/** `hasGone`: one ended before it could be told whose it was, and may have left a child that wasn't there yet. */
+/** `hasGone` means that a process exited before its owner was read, and may have left a child that the scan missed. */
 async function findMembers(
   processes: readonly ProcessEntry[],
   { marks, root, known }: Search,
@@ -207,7 +212,7 @@ async function findMembers(
     if (isMember) members.add(entry.pid);
     else if (marks.user !== null && readOwner(entry.pid) === null) hasGone = true;
   }
-  // Children may stand before their parents in the list, so until nothing changes.
+  // A child may precede its parent in the list, so repeat until nothing changes.
   for (let before = -1; before !== members.size; ) {
     before = members.size;
     for (const entry of processes) if (members.has(entry.parent)) members.add(entry.pid);
@@ -215,13 +220,13 @@ async function findMembers(
   return { members: processes.filter((entry) => members.has(entry.pid)), hasGone };
 }
 
-/** @param see is told how much was read */
+/** Whether a process belongs to the attempt. The callback receives the number of bytes read from /proc. */
 function isMarked(
   entry: ProcessEntry,
   { marks, root, see }: Pick<Search, 'marks' | 'root'> & { readonly see: (bytes: number) => void },
 ): boolean {
   if (entry.pid === root || entry.group === root || entry.session === root) return true;
-  // What a process says of itself proves nothing then: a neighbour could wear the marks of this run.
+  // With a dedicated user only the uid counts, because another run could imitate this run's environment.
   if (marks.user !== null) return readOwner(entry.pid) === marks.user.uid;
   const directory = readWorkingDirectory(entry.pid);
   if (directory === marks.directory || directory?.startsWith(`${marks.directory}/`)) return true;
@@ -229,7 +234,7 @@ function isMarked(
   see(environment?.length ?? 0);
   if (environment === null || !environment.includes(`FSCHED_RUN_ID=${marks.runId}\0`)) return false;
   if (!environment.includes(`FSCHED_ATTEMPT=${marks.attempt}\0`)) return false;
-  // Another daemon on this machine may carry out the same attempt for the master of another term.
+  // Another daemon on this machine may run the same attempt for the master of another term.
   const name = marks.directory.slice(marks.directory.lastIndexOf('/'));
   const home = /(?:^|\0)HOME=([^\0]*?)(?:\/work|\/tmp)?\0/.exec(environment.toString('latin1'))?.[1];
   return (

@@ -1,4 +1,4 @@
-/** What is done beside a program, however it was started: who may end it, and what goes when it is over. */
+/** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import { type ManagedProcess, workOf } from '../isolation/priority/managed-process.ts';
@@ -9,7 +9,7 @@ import { type AttemptMarks, killAttempt } from './reaper.ts';
 
 export interface CaredProgram extends ProcessSpec {
   readonly pid: number;
-  /** Its control group; null without one. */
+  /** Its cgroup, if it has one. */
   readonly group: RunCgroup | null;
   /** Whether it is pre-warmed and has no run yet. */
   readonly isIdle?: () => boolean;
@@ -18,7 +18,7 @@ export interface CaredProgram extends ProcessSpec {
 export interface CareDependencies {
   readonly isolator: Isolator;
   readonly kill: AbortSignal;
-  /** Null: what it keeps on disk isn't watched. */
+  /** Null if disk use is not watched. */
   readonly disk: DiskWatch | null;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -86,19 +86,19 @@ export class ProcessSupervisor {
     });
   }
 
-  /** Why it was ended for what it kept on disk; null: it wasn't. */
+  /** Why it was killed for its disk use, or null if it was not. */
   get overDisk(): string | null {
     return this.#overDisk;
   }
 
-  /** The memory limit for which it was killed; null: it was not. */
+  /** The memory limit that it was killed for exceeding, or null. */
   get outOfMemoryAtBytes(): number | null {
     return this.#isOverMemory || this.#program.group?.wasOutOfMemory() ? this.#memoryLimitBytes : null;
   }
 
   /**
-   * Looks for what is alive of it, and kills that. Never rejects: nobody hears of the first before the program ends, and
-   * what it fails at the last tries again.
+   * Finds and kills the program's remaining processes. Never rejects, because an early sweep is not awaited until the
+   * program exits. The final sweep retries whatever an earlier one failed to kill.
    */
   async sweep(root: AttemptMarks['root']): Promise<void> {
     const { order, directory, group } = this.#program;
@@ -107,14 +107,17 @@ export class ProcessSupervisor {
     const user = order.user.own ? order.user.user : null;
     try {
       await group?.kill();
-      // Also after the group: a program of the daemon's own user may have left it.
+      // Scan even after killing the cgroup, because a program that runs as the daemon's user can leave its cgroup.
       await killAttempt({ runId, attempt, directory, root, user }, { clock, logger });
     } catch (error) {
       logger.error({ err: error, runId }, 'processes of a run could not be listed or killed');
     }
   }
 
-  /** Removes what belonged to it, once nothing of it is alive. Whether its directory is out of the way. */
+  /**
+   * Releases the program's resources once its processes are dead. Returns whether its directory is gone or moved
+   * aside.
+   */
   async end(exit: ProcessExit): Promise<boolean> {
     const { group, onExit } = this.#program;
     this.#unwatchMemory?.();

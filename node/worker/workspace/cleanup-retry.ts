@@ -1,6 +1,6 @@
 /**
- * The working directories of runs that are over. What can't be removed at once is moved out of the way, tried again,
- * less and less often, and at the next start of the node, and told meanwhile.
+ * Removes the directories of finished runs. A directory that cannot be removed at once is moved aside and retried with
+ * backoff, and again when the node restarts. A health warning reports it in the meantime.
  */
 import { lstat, mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -18,14 +18,14 @@ export interface CleanupRetryDependencies {
 }
 
 const AGAIN = { firstMs: 10_000, longestMs: 3_600_000 };
-/** Of names in the place of working directories; a program can't make one there. */
+/** The name prefix of directories that were moved aside. A program cannot create such a name there. */
 const PREFIX = '.left-';
-/** Below a directory that only the daemon may enter: the user of the run may soon be another's. */
+/** The tree is moved below a directory that only the daemon can enter, because another run may soon get its uid. */
 const TREE = 'tree';
 
 export class CleanupRetry {
   readonly #deps: Required<CleanupRetryDependencies>;
-  /** By path, with the timer of the next try. */
+  /** Maps each leftover path to the timer of its next retry. */
   readonly #left = new Map<string, Cancel>();
   #isStopped = false;
 
@@ -33,7 +33,7 @@ export class CleanupRetry {
     this.#deps = { remove: removeTree, ...dependencies };
   }
 
-  /** What its operator must mend; null: nothing. */
+  /** A health warning for the operator, or null if nothing is left over. */
   get trouble(): string | null {
     const [first] = this.#left.keys();
     if (first === undefined) return null;
@@ -43,8 +43,8 @@ export class CleanupRetry {
   }
 
   /**
-   * Removes a working directory, or what was moved aside, and the record beside it. Never rejects. Whether it is out of
-   * the way, where no program gets at it.
+   * Removes a run directory, or one that was moved aside, and its `.pid` and `.counts` files. Never rejects. Returns
+   * whether the directory is now gone or out of reach of programs.
    */
   async remove(directory: string): Promise<boolean> {
     const isAside = basename(directory).startsWith(PREFIX);
@@ -74,7 +74,9 @@ export class CleanupRetry {
     await rmdir(path);
   }
 
-  /** What could not even be moved, as on a full disk. Another attempt may have its name by then. */
+  /**
+   * Retries moving a directory aside, which can fail on a full disk. By then another attempt may be using its name.
+   */
   #moveAgain(directory: string, identity: string | null, failures: number): void {
     if (this.#isStopped) return;
     const again = async (): Promise<void> => {
@@ -107,7 +109,7 @@ export class CleanupRetry {
   }
 }
 
-/** Another attempt of the run may need the name. Null when it could not be moved. */
+/** Frees the name, which another attempt of the run may need. Returns the new path, or null if the move failed. */
 async function moveAside(directory: string): Promise<string | null> {
   for (let number = 0; number < 100; number += 1) {
     const aside = join(dirname(directory), `${PREFIX}${basename(directory)}-${number}`);
@@ -123,7 +125,9 @@ async function moveAside(directory: string): Promise<string | null> {
   return null;
 }
 
-/** Tells a directory from a later one of its name; null when there is none. */
+/**
+ * Returns a value that distinguishes a directory from a later one with the same name, or null if it does not exist.
+ */
 async function identify(path: string): Promise<string | null> {
   const found = await lstat(path, { bigint: true }).catch(() => null);
   return found && `${found.dev} ${found.ino} ${found.birthtimeNs}`;

@@ -17,8 +17,8 @@ const MAX_MIRRORED_ENTRIES = 1000;
 const find = (path: string) => lstat(path).catch(() => null);
 
 /**
- * The code with a link to the installed packages beside each package.json above `entry`. Vendored packages take
- * precedence, so there is no link at or below a `node_modules` of the bundle.
+ * Returns a variant of the code with a link to the installed packages beside each package.json above `entry`. Vendored
+ * packages take precedence, so there is no link at or below a `node_modules` of the bundle.
  */
 export function withNodeModules(code: BundleSource, entry: string, environment: string): BundleSource {
   const parents = ['.', ...ancestorsOf([entry])];

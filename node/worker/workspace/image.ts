@@ -75,12 +75,12 @@ function findStart(order: LaunchOrder, variant: ImageVariant, root: string): Out
   return found.ok ? succeed([found.value, ...rest]) : invalidRun(found.error);
 }
 
-/** The image's program behind the bridge of its handler. */
+/** Wraps the image's program in the bridge for its handler's runtime. */
 export function imageCommand(options: HandlerOptions, program: Argv): Outcome<SandboxCommand, string> {
   const found = (options.handler.runtime === 'http' ? serverCommand : bridgeCommand)(options, program);
   if (!found.ok) return found;
   const [bridge, ...words] = found.value.words;
-  // These name directories of a bundle and of the node.
+  // Drop these variables, because they name directories of a bundle and of the node.
   const { LD_LIBRARY_PATH: _libraries, LAMBDA_RUNTIME_DIR: _runtime, ...variables } = found.value.variables;
   return succeed({ words: [join(SHOWN_PROGRAMS, basename(bridge)), ...words], variables, readOnly: [] });
 }

@@ -5,7 +5,9 @@ import { buffer } from 'node:stream/consumers';
 import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../runtimes/shebang.ts';
 import type { Plan, RunContext, WorkspaceServices } from './step.ts';
 
-/** Null if there is no substitute, or if the command is not that of the `#!` line: an explicit one is taken literally. */
+/**
+ * Null if there is no substitute, or if the command did not come from the `#!` line. An explicit one is never changed.
+ */
 export async function findSubstitute(
   program: string,
   plan: Plan,

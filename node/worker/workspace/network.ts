@@ -1,4 +1,4 @@
-/** Network access of a run that does not use the default of the node. */
+/** Sets up network access for a run that overrides the node's default. */
 import { NEEDS_SANDBOX } from '../../environments/proxy/build-network.ts';
 import { notStarted } from '../exec/executor.ts';
 import { PREPARED, type StepFactory } from './step.ts';
@@ -11,7 +11,7 @@ export const networkStep: StepFactory = ({ order, owner }, { isolator, functions
     async prepare(plan) {
       const proxy = isBuild ? functions().buildProxy.use() : 'off';
       if (proxy === 'required' && !isolator.sandboxed) return notStarted(NEEDS_SANDBOX);
-      // The build step gives a build without a network its proxy.
+      // A build without network access gets a proxy from the build step.
       const network = isBuild ? proxy === 'off' || !isolator.sandboxed : order.network === true;
       if (!network && !isolator.sandboxed)
         return notStarted(

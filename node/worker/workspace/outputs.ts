@@ -19,7 +19,7 @@ export const outputsStep: StepFactory = (run, services) => {
     prepare(plan) {
       const { maxFileBytes } = services.functions();
       plan.allowance.bytes += maxFileBytes;
-      // One byte more, so that a file which the kernel cut off is never taken for a complete one.
+      // Allow one extra byte, so that a file that the kernel cut off is never mistaken for a complete one.
       plan.access.fileBytes = Math.max(plan.access.fileBytes ?? 0, maxFileBytes + 1);
       return makeParents(outputs, run, plan);
     },

@@ -67,7 +67,7 @@ function checkArguments(args: readonly string[]): Preparation {
   return PREPARED;
 }
 
-/** The words that replace the first word of the command. Any command gets the variables that locate dependencies. */
+/** Returns the words that replace the command's first word. It also sets the variables that locate dependencies. */
 async function findHead(
   name: string,
   plan: Plan,

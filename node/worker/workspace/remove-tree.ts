@@ -1,21 +1,23 @@
 /**
- * Removes what programs leave. A program owns its directory, and another one of its user may go on working in it: so
- * nothing in there is reached by a path that it could bend, and what is more than a few files is removed with its
- * owner's rights, never with root's.
+ * Removes the files that programs leave. A program owns its directory, and another process of its user may still be
+ * changing it. Nothing inside is therefore accessed through a path that could be redirected, and a tree with more than
+ * a few files is removed as its owner, never as root.
  */
 import { constants, fstatSync, type Stats } from 'node:fs';
 import { chmod, type FileHandle, lstat, open, opendir, rmdir, unlink } from 'node:fs/promises';
 import { actAs } from '../exec/act-as.ts';
 
-/** As many files are removed here; a process for more costs less than so many calls. */
+/**
+ * Up to this many entries are removed in this process. For more, a helper process is cheaper than the system calls.
+ */
 const FEW = 64;
-/** Whoever wrote into it should be dead: it is only a matter of time, unless somebody stops the process. */
+/** The timeout of a helper. The run's processes should be dead, so it finishes unless one of them stops it. */
 const CHILD_LIMIT_MS = 120_000;
 
 /**
- * Like `rm -rf`, for a path whose parent no program may write. Symbolic links are not followed. Missing permissions
- * are changed, names of any depth are reached.
- * @throws when something is left
+ * Like `rm -rf`, for a path whose parent no program can write to. It does not follow symbolic links, adds missing
+ * permissions, and handles any depth.
+ * @throws if anything is left
  */
 export async function removeTree(path: string): Promise<void> {
   const found = await lstat(path).catch(nullIfGone);
@@ -33,7 +35,7 @@ const removeIfEmpty = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** True when nothing is left: a few files, and directories of the user `uid`, were all. */
+/** Empties a directory within the budget, entering only directories that `uid` owns. Returns whether it succeeded. */
 async function removeFew(path: string, uid: number, budget: { left: number }): Promise<boolean> {
   const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = constants;
   let folder: FileHandle;
@@ -43,7 +45,7 @@ async function removeFew(path: string, uid: number, budget: { left: number }): P
     return false;
   }
   try {
-    // By its descriptor: what has the name of a file now is removed itself, whatever it was a moment ago.
+    // Go through the descriptor. If an entry is swapped for a link meanwhile, only the link is removed.
     const inside = `/proc/self/fd/${folder.fd}`;
     if (fstatSync(folder.fd).uid !== uid) return false;
     for await (const entry of await opendir(inside)) {
@@ -65,10 +67,10 @@ async function removeFew(path: string, uid: number, budget: { left: number }): P
 async function removeAsOwner(path: string, { uid, gid }: Stats): Promise<void> {
   await chmod(path, 0o700);
   const user = process.geteuid?.() === 0 && uid !== 0 ? { uid, gid } : null;
-  // Below the working directory of the process, because its user may not be able to pass through to it.
+  // Use paths relative to the helper's working directory, because its user may be unable to traverse the parents.
   const run = async (...words: [string, ...string[]]): Promise<boolean> => {
     const code = await actAs(user, words, { cwd: path, timeoutMs: CHILD_LIMIT_MS });
-    // Whoever stops or kills one does so to the next.
+    // Give up: a process that stopped or killed this helper would do the same to the next.
     if (code === null) throw new Error(`${words[0]} could not finish its work in ${path}`);
     return code === 0;
   };

@@ -6,7 +6,10 @@ import { protocolError, Session } from '../handlers/session.ts';
 const MAX_OTHER_FRAMES = 16;
 const ignore = (): void => undefined;
 
-/** A failure to load and a broken protocol are exceptions. Null if the process ended before its response was complete. */
+/**
+ * A load failure or a protocol violation is returned as an exception. Null if the process ended before its response
+ * was complete.
+ */
 export async function replayFrames(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   id: string,
@@ -22,7 +25,7 @@ export async function replayFrames(
       seen.isBroken = true;
     },
   });
-  // The process has had the call on its standard input.
+  // The process already received the call on its standard input.
   session.connect({ send: ignore, drainOutput: ignore, unreadBytes: () => 0 });
   session.submit({
     id,

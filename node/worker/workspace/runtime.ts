@@ -1,4 +1,4 @@
-/** The use of this node's language runtimes by handlers, scripts and builds. */
+/** Selects and exposes this node's language runtimes for handlers, scripts and builds. */
 import { existsSync } from 'node:fs';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { chooseInterpreter, requirementOf } from '../../lib/interpreter-choice.ts';

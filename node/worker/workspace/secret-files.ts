@@ -1,22 +1,22 @@
 /**
- * Secrets of runs, as files that only their program can read: each run has a directory that is the daemon's, on a file
- * system in memory where there is one, and never inside of what the program may write. Where it is follows from the
- * working directory, so that whoever sweeps after a daemon that is dead finds it, too.
+ * Delivers a run's secrets as files that only its program can read. Each run gets a directory owned by the daemon, on
+ * an in-memory file system if there is one, and never inside a directory that the program can write. Its path is
+ * derived from the run directory, so that the cleanup after a crash can find it.
  */
 import { chmod, chown, lstat, mkdir, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import { type Owner, tagOf } from './work-directory.ts';
 
-/** For the runs that work in directories of `root`; beside those where memory can't be had. */
+/** The candidate parents for the secrets of runs under `root`: in memory, or else beside the run directories. */
 const placesFor = (root: string): string[] => [
   join('/dev/shm', `fsched-${tagOf(root)}`),
   join(root, '.secrets'),
 ];
 
 /**
- * The directory with the files, in place of what has its name.
- * @param directory where the run works, without symbolic links
+ * Writes the secret files to a new directory, replacing any old one, and returns its path.
+ * @param directory the run directory, without symbolic links
  */
 export async function placeSecrets(
   directory: string,
@@ -31,7 +31,7 @@ export async function placeSecrets(
     await writeFile(file, value, { mode: 0o400, flag: 'wx' });
     if (owner !== null) await chown(file, owner.uid, owner.gid);
   }
-  // Last: it stays the daemon's, so that the program can neither add to it nor put anything in its place.
+  // Grant access last. The daemon stays the owner, so that the program can neither add files nor replace them.
   if (owner !== null) {
     await chown(path, -1, owner.gid);
     await chmod(path, 0o750);
@@ -39,13 +39,13 @@ export async function placeSecrets(
   return path;
 }
 
-/** Those of a run that is over, if it had any. */
+/** Removes the secrets of a finished run, if it had any. */
 export async function removeSecrets(directory: string): Promise<void> {
   for (const place of placesFor(dirname(directory)))
     if (await isOurs(place)) await rm(join(place, basename(directory)), { recursive: true, force: true });
 }
 
-/** Those of all runs that worked in directories of `root`, none of which is left. */
+/** Removes the secrets of all runs under `root`. None of them may still be running. */
 export async function clearSecrets(root: string): Promise<void> {
   for (const place of placesFor(root))
     if (await isOurs(place)) await rm(place, { recursive: true, force: true });
@@ -58,7 +58,7 @@ async function makePlace(root: string): Promise<string> {
       await mkdir(place).catch(async (error: unknown) => {
         if (!(await isOurs(place))) throw error;
       });
-      // Others may pass through, and only that.
+      // Other users may traverse the directory but not list it.
       await chmod(place, 0o711);
       return place;
     } catch (error) {
@@ -68,7 +68,7 @@ async function makePlace(root: string): Promise<string> {
   throw fault;
 }
 
-/** Everybody may make directories in memory, also one that has our name. */
+/** Any user can create directories in /dev/shm, including one with our name. */
 async function isOurs(path: string): Promise<boolean> {
   const found = await lstat(path).catch(() => null);
   return found?.isDirectory() === true && found.uid === process.geteuid?.();

@@ -76,7 +76,7 @@ export interface RunContext extends RunRequest {
 export interface ImagePlan {
   /** The first word is an absolute path in the image. */
   readonly program: Argv;
-  /** They replace those of a runtime, and the task's replace them. */
+  /** They override the runtime's variables, and the task's variables override them. */
   readonly variables: Variables;
   readonly accounts: AccountFiles;
 }

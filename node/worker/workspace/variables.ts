@@ -85,7 +85,7 @@ const residentVariables = ({
   FSCHED_CONCURRENCY: String(scaling.concurrency),
 });
 
-/** What tells a program of its run. */
+/** The environment variables that describe a run to its program. */
 export function variablesOf({
   runId,
   attempt,
@@ -95,7 +95,7 @@ export function variablesOf({
   traceparent,
 }: Omit<LaunchOrder, 'user'>): Record<string, string> {
   return {
-    // As OpenTelemetry has it for processes that one starts.
+    // OpenTelemetry's convention for passing the trace context to a child process.
     ...(traceparent !== undefined && { TRACEPARENT: traceparent }),
     FSCHED_RUN_ID: runId,
     FSCHED_ATTEMPT: String(attempt),
@@ -105,7 +105,9 @@ export function variablesOf({
   };
 }
 
-/** Where the text is too large for a variable, its size says that there is one: on standard input. */
+/**
+ * Parameters that are too large for a variable are only on standard input. The size variable shows that they exist.
+ */
 function parametersVariables(parameters: string): Record<string, string> {
   const bytes = Buffer.byteLength(parameters);
   const size = { FSCHED_PARAMETERS_BYTES: String(bytes) };

@@ -1,4 +1,4 @@
-/** The directories that programs run in: `ROOT/<run>-<attempt>`, each with a file beside it that names its process. */
+/** Run directories are named `ROOT/<run>-<attempt>`. A `.pid` file beside one identifies its process. */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
@@ -7,17 +7,17 @@ import { readBootId, readProcess } from '../../os/procfs.ts';
 import type { AttemptMarks } from '../exec/reaper.ts';
 import { removeTree } from './remove-tree.ts';
 
-/** Names what belongs to one node of this machine, the same after each start. */
+/** A short id for one node on this machine, stable across restarts. */
 export function tagOf(directory: string): string {
   return createHash('sha256').update(resolve(directory)).digest('hex').slice(0, 12);
 }
 
-/** Where programs of another user work for a node whose own `directory` is closed to them. */
+/** The parent of the run directories if programs run as another user, who cannot reach the node's own `directory`. */
 export function openWorkDirectory(directory: string): string {
   return join('/var/lib/fsched', `work-${tagOf(directory)}`);
 }
 
-/** Whom files of a program are given to; null: they stay the daemon's. */
+/** The owner of a program's files. Null leaves them with the daemon's user. */
 export type Owner = { readonly uid: number; readonly gid: number } | null;
 
 /** @param root without symbolic links */
@@ -27,9 +27,9 @@ export function workDirectoryOf(root: string, runId: string, attempt: number): s
 }
 
 /**
- * Makes an empty directory, mode 0700, in place of what has its name, in `root`, a path without symbolic links. It
- * is the daemon's until all that the daemon puts into it is in, and then handed over (`giveTo`): from there on nothing
- * in it is reached by its name with the daemon's rights.
+ * Creates an empty run directory with mode 0700, replacing any old one. `root` must have no symbolic links. The daemon
+ * owns the directory while it fills it, and then transfers it with `giveTo`. After that, the daemon must not access
+ * its contents by path.
  */
 export async function makeWorkDirectory(root: string, runId: string, attempt: number): Promise<string> {
   const directory = workDirectoryOf(root, runId, attempt);
@@ -60,10 +60,10 @@ export async function recordRoot(
   await writeFile(`${directory}.pid`, JSON.stringify({ ...root, bootId: readBootId() }), { mode: 0o600 });
 }
 
-/** Beside its working directory: what measures a program counts there, where the program itself has no way to. */
+/** The file for a profiler's counts. It is beside the run directory, where the program cannot open it. */
 export const countsFileOf = (directory: string): string => `${directory}.counts`;
 
-/** The attempts whose directories or records an earlier start of the daemon left in `root`. */
+/** Lists the attempts whose directories or records the previous daemon process left in `root`. */
 export async function findLeftovers(root: string): Promise<AttemptMarks[]> {
   const base = await realpath(root);
   const names = new Set((await readdir(base)).map((name) => name.replace(/\.(?:pid|in|counts)$/, '')));
@@ -80,8 +80,8 @@ export async function findLeftovers(root: string): Promise<AttemptMarks[]> {
 }
 
 /**
- * Null when the record is missing or unreadable, or the process is gone: its number may since have been another's,
- * so that a group of that number is not surely ours.
+ * Null if the record is missing or unreadable, or if the process is gone. Its pid may have been reused since, so a
+ * process group with that id need not be ours.
  */
 async function readRoot(directory: string): Promise<AttemptMarks['root']> {
   try {

@@ -7,7 +7,7 @@ import { readCpuUsage } from './usage.ts';
 
 /** A process that forks during one round has its child stopped in the next. */
 const MAX_ROUNDS = 8;
-/** Checks become rarer, because a node may hold hundreds of idle processes. */
+/** The interval between checks grows, because a node may hold hundreds of idle processes. */
 const CHECK_MS = { first: 2000, longest: 16_000 };
 /** Threads take a moment to stop, and the kernel counts in ticks. */
 const TOLERANCE_NS = 100e6;
@@ -38,7 +38,7 @@ export class Freezer {
     this.#deps = dependencies;
   }
 
-  /** It stays frozen until each reason has been thawed. */
+  /** The process stays frozen until `thaw` has been called for every reason. */
   freeze(reason: FreezeReason = 'unused'): void {
     this.#reasons.add(reason);
     if (this.#frozen !== null) return;
@@ -54,7 +54,7 @@ export class Freezer {
     this.forget();
   }
 
-  /** Sends no signal, because the ids of processes that have ended may be reused. */
+  /** Resets the state without sending a signal, because the pids of exited processes may be reused. */
   forget(): void {
     this.#frozen?.abort(null);
     this.#frozen = null;

@@ -7,9 +7,11 @@ import type { ProcessListener } from '../../handlers/process-port.ts';
 const CHUNK_BYTES = 65_536;
 /** The default of /proc/sys/fs/pipe-max-size. It bounds a drain while the process continues to write. */
 const MAX_PIPE_BYTES = 1024 ** 2;
-/** Reads are synchronous, so all processes share these. A response causes a drain of output, which needs its own. */
+/**
+ * Reads are synchronous, so all processes share these buffers. Output needs its own, as a response drains the output.
+ */
 const BUFFERS = { response: Buffer.allocUnsafe(CHUNK_BYTES), output: Buffer.allocUnsafe(CHUNK_BYTES) };
-/** A pipe is paused when it has taken more than this share of the event loop, by more than the burst. */
+/** A pipe is paused when its use of the event loop exceeds this share by more than `burstMs`. */
 const THROTTLE = { share: 0.25, burstMs: 10, copiedBytesPerMs: 2 * 1024 ** 2 };
 
 /** Returns 0 if the pipe is empty. That is the usual case, and most of its cost would be the stack trace of EAGAIN. */

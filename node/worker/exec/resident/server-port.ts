@@ -21,7 +21,7 @@ function dial(path: string, uid: number, allowHalfOpen: boolean): Socket {
     const fd = pinned.adopt(openSync(path, O_PATH | constants.O_NOFOLLOW), closeSync);
     const stats = fstatSync(fd);
     if (!stats.isSocket() || stats.uid !== uid) throw new Error(`the server has replaced ${SOCKET_NAME}`);
-    // This makes the system call before it returns.
+    // `connect` makes its system call synchronously, so the descriptor may be closed afterwards.
     return socket.connect(`/proc/self/fd/${fd}`);
   } catch (error) {
     return socket.destroy(error as Error);

@@ -1,4 +1,4 @@
-/** What a live process and the children that it has waited for have used (proc_pid_stat(5)). */
+/** Reads the resource usage of a live process and of the children that it has waited for (proc_pid_stat(5)). */
 import { readFileSync } from 'node:fs';
 import type { ProgramUsage } from '../../../../protocols/schema/run.ts';
 import { orNull } from '../../../lib/or-null.ts';

@@ -8,12 +8,12 @@ import type { Clock } from '../../../lib/ports.ts';
 import { USUAL_PATH } from '../../../os/search-path.ts';
 
 const FIRST_BYTES = 4096;
-/** With every writer dead a pipe ends at once; only a process that escaped could hold it longer. */
+/** A pipe ends as soon as all its writers are dead. Only an escaped process could keep it open longer than this. */
 const DRAIN_MS = 1000;
 
 /**
- * Reads a stream to its end, keeps its first `limitBytes` and forgets the rest: by `cat`, where it is a pipe, since
- * programs write far more a second than the event loop may spend its time on, and must not be slowed by us.
+ * Reads a stream to its end, keeps the first `limitBytes` and discards the rest. For a pipe, `cat` does the
+ * discarding: a program can write faster than the event loop can afford to read, and must not be slowed down.
  */
 export class Capture {
   readonly #stream: Readable | null;
@@ -23,10 +23,10 @@ export class Capture {
   #length = 0;
   #truncated = false;
   readonly #pipeFd: number | null;
-  /** Who reads what is forgotten; null: we do, or nobody yet. */
+  /** The `cat` process that discards the excess, or null while this process reads the stream. */
   #drainer: ChildProcess | null = null;
 
-  /** @param pipeFd of the pipe that the stream reads. @default null: it is none */
+  /** @param pipeFd the descriptor of the pipe that the stream reads, or null if it is not a pipe */
   constructor(stream: Readable | null, limitBytes: number, pipeFd: number | null = null) {
     this.#stream = stream;
     this.#limitBytes = limitBytes;
@@ -38,18 +38,20 @@ export class Capture {
         this.#drainer?.kill('SIGKILL');
         resolve();
       });
-      // A broken pipe ends the stream like its end does; 'close' follows.
+      // A broken pipe is treated as the end of the stream; 'close' follows.
       stream.on('error', () => undefined);
       stream.on('data', (chunk: Buffer) => this.#append(chunk));
     });
   }
 
-  /** A copy of what is kept from byte `offset` on. */
+  /** Returns a copy of the captured bytes from `offset` on. */
   from(offset: number): Uint8Array {
     return this.#bytes.slice(Math.min(Math.max(offset, 0), this.#length), this.#length);
   }
 
-  /** Resolves with what is kept once the stream is over, or soon after its writers should be dead. */
+  /**
+   * Resolves with the captured output when the stream ends, or after `DRAIN_MS`. Call it once the writers are killed.
+   */
   async drain(clock: Clock): Promise<CapturedOutput> {
     const giveUp = clock.after(DRAIN_MS, () => this.#stream?.destroy());
     await this.#closed;
@@ -73,7 +75,9 @@ export class Capture {
     this.#length = length;
   }
 
-  /** Once: where it fails or ends before the pipe does, we read on. */
+  /**
+   * Hands the pipe to `cat`, only once. If `cat` fails or exits before the pipe ends, this process resumes reading.
+   */
   #handOver(): void {
     const [stream, pipeFd] = [this.#stream, this.#pipeFd];
     if (stream === null || pipeFd === null) return;
@@ -92,7 +96,7 @@ export class Capture {
 
 /** Throws when descriptors or processes run out. */
 function drain(pipeFd: number): ChildProcess {
-  // Opened anew, so that it may block there and still not here.
+  // Reopen the pipe, so that the child's descriptor can be blocking while ours stays non-blocking.
   const fd = openSync(`/proc/self/fd/${pipeFd}`, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const child = spawn('cat', { cwd: '/', env: { PATH: USUAL_PATH }, stdio: [fd, 'ignore', 'ignore'] });

@@ -1,4 +1,6 @@
-/** Small programs of util-linux that prepare a process and then become the program by `exec`, so that the pid stays. */
+/**
+ * The util-linux tools that each set up a process and then `exec` the next program, so that the pid stays the same.
+ */
 import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { formatCpuList, readAllowedCpus } from '../../../llc/cpu-list.ts';
@@ -7,26 +9,27 @@ import { resolveProgram } from '../../command.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 
 export interface ExecChain {
-  /** Path of `taskset`; null: programs can't be pinned here. */
+  /** The path of `taskset`. Without it, programs cannot be pinned. */
   readonly taskset: string | null;
   /**
-   * Path of a `setpriv` that knows `--pdeathsig`; null: programs may outlive the daemon's crash until its next start.
+   * The path of a `setpriv` that supports `--pdeathsig`. Without it, programs may survive a crash of the daemon until
+   * it restarts.
    */
   readonly setpriv: string | null;
-  /** Path of `prlimit`; null: what no control group limits isn't limited. */
+  /** The path of `prlimit`. Without it, only cgroup limits apply. */
   readonly prlimit: string | null;
-  /** Path of `chrt`; null: only the launcher can change the scheduling policy of programs. */
+  /** The path of `chrt`. Without it, only the launcher can change the scheduling policy of programs. */
   readonly chrt: string | null;
 }
 
-/** Finds out what works here by trying it: a name may also stand for a smaller program without the option. */
+/** Tests each tool by running it, because a minimal implementation with the same name may lack the option. */
 export async function detectExecChain(searchPath: string): Promise<ExecChain> {
   const cpus = formatCpuList((await readAllowedCpus()) ?? [0]);
   const [taskset, setpriv, prlimit, chrt] = await Promise.all([
     findWorking('taskset', ['-c', cpus, 'true'], searchPath),
     findWorking('setpriv', ['--no-new-privs', '--pdeathsig', 'KILL', '--', 'true'], searchPath),
     findWorking('prlimit', ['--core=0:0', '--', 'true'], searchPath),
-    // Not with --idle: on a busy machine, that would hold up the start of the node.
+    // Do not test with --idle: on a busy machine, that would delay the start of the node.
     findWorking('chrt', ['--batch', '0', 'true'], searchPath),
   ]);
   return { taskset, setpriv, prlimit, chrt };
@@ -43,8 +46,8 @@ async function findWorking(
 }
 
 /**
- * Whether a program ends well. Its words start with an absolute path.
- * @param filterFd becomes its FILTER_DESCRIPTOR, and is closed
+ * Runs a program and returns whether it exits with 0. The first word is an absolute path.
+ * @param filterFd is passed as its FILTER_DESCRIPTOR and then closed
  */
 export async function succeeds(
   words: readonly string[],
@@ -55,7 +58,7 @@ export async function succeeds(
   const [program = '', ...args] = words;
   const stdio: ('ignore' | number)[] = Array.from({ length: FILTER_DESCRIPTOR }, () => 'ignore');
   if (filterFd !== null) stdio.push(filterFd);
-  // A signal that can be held off would not end one that somebody stopped.
+  // Use SIGKILL, because other signals stay pending while a process is stopped.
   const options = { env, cwd, timeout: 10_000, killSignal: 'SIGKILL', stdio } as const;
   const started = await startProcess(() => spawn(program, args, options));
   if (filterFd !== null) closeSync(filterFd);

@@ -1,7 +1,7 @@
 /**
- * Pipes for the output of programs. What Node makes for `stdio: 'pipe'` is a pair of sockets, and a program that opens
- * `/dev/stdout` or `/dev/stderr` fails on a socket (ENXIO); on a pipe it works, as it does in a shell. Node can't make
- * pipes, so named ones are made by `mkfifo`, many at a time and ahead of need, and unlinked as soon as they are open.
+ * Provides real pipes for the output of programs. Node's `stdio: 'pipe'` is a socket pair, on which opening
+ * `/dev/stdout` or `/dev/stderr` fails with ENXIO, although that works in a shell. Node cannot create pipes, so
+ * `mkfifo` creates named ones in advance and in batches. Each is unlinked as soon as it is open.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync, unlinkSync } from 'node:fs';
@@ -12,13 +12,15 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** Names made by one call of `mkfifo`: enough for 16 programs. */
+/** The number of pipes per call of `mkfifo`, enough for 16 programs. */
 const BATCH = 32;
 
-/** The reading end, and the descriptor of the writing end, which the caller hands on and then closes. */
+/**
+ * The read end of a pipe, and the descriptor of its write end, which the caller passes to the child and then closes.
+ */
 export interface OpenPipe {
   readonly reader: Socket;
-  /** Open as long as the reader is. */
+  /** Stays open as long as `reader` does. */
   readonly readFd: number;
   readonly writeFd: number;
 }
@@ -45,11 +47,11 @@ export class PipePool {
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  /** Null where this machine can't make named pipes, or its disk is full. Throws when descriptors run out. */
+  /** Null if this machine cannot create named pipes or its disk is full. Throws when descriptors run out. */
   async take(): Promise<OpenPipe | null> {
     if (this.#names.length === 0) await this.#makeMore();
     const name = this.#names.pop();
-    // In the background, so that the next program needn't wait.
+    // Refill in the background, so that the next program need not wait.
     if (this.#names.length === BATCH / 4) void this.#makeMore();
     return name === undefined ? null : openPipe(name);
   }
@@ -64,18 +66,18 @@ export class PipePool {
   async #make(): Promise<void> {
     const names = Array.from({ length: BATCH }, () => join(this.#directory, `${this.#made++}`));
     try {
-      // Each time: at the start there may have been no room for it.
+      // Create the directory each time, because the disk may have been full at startup.
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
       await run('mkfifo', ['-m', '600', ...names]);
       this.#names.unshift(...names);
     } catch {
-      // Programs get what Node makes, and the next one is tried for anew.
+      // This program falls back to Node's socket pairs, and the next one tries again.
     }
   }
 }
 
 function openPipe(name: string): OpenPipe {
-  // The reader first and without blocking: a writer would wait for a reader, and block this thread.
+  // Open the read end first, without blocking. Opening the write end first would block until there is a reader.
   const readFd = openSync(name, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const writeFd = openSync(name, constants.O_WRONLY);

@@ -1,4 +1,4 @@
-/** The standard streams of one program: our ends, and the descriptors that are handed to it. */
+/** The standard streams of one program: the daemon's ends, and the descriptors that the program inherits. */
 import {
   closeSync,
   constants,
@@ -22,28 +22,30 @@ export type OutputPipe = Pick<OpenPipe, 'reader' | 'readFd'>;
 type Stdio = ('ignore' | 'pipe' | number)[];
 
 export interface ProgramStreams {
-  /** For `spawn`. Where this machine can't make pipes, Node makes its own for `'pipe'`. */
+  /** The `stdio` option of `spawn`. An entry is `'pipe'` if no real pipe could be created. */
   readonly stdio: Readonly<Stdio>;
-  /** Null where Node makes the pipe. */
+  /** Null if Node creates the stream. */
   readonly stdout: OutputPipe | null;
   readonly stderr: OutputPipe | null;
-  /** Closes the descriptors of the program; after `spawn`, or the output would never end. */
+  /** Closes our copies of the program's descriptors. Call it after `spawn`, or the output streams never end. */
   handOver(): void;
-  /** Closes our ends too: nothing was started. */
+  /** Closes all descriptors, including the daemon's ends, after a failed start. */
   discard(): void;
 }
 
-/** Standard input is a nameless file that holds `input`, else /dev/null. Throws when descriptors or disk run out. */
+/**
+ * Standard input is an unlinked file that holds `input`, or /dev/null. Throws when descriptors or disk space run out.
+ */
 export async function openStreams(
   pool: PipePool,
   options: {
     readonly inputPath: string;
     readonly input: string | null;
-    /** Who may open them by name. */
+    /** The user who must be able to reopen the streams by name, as in /dev/stdout. */
     readonly owner: Owner;
-    /** Whether the third descriptor is a pipe of the latch. */
+    /** Whether descriptor 3 is the pipe of the start latch. */
     readonly latched: boolean;
-    /** Handed on as descriptor FILTER_DESCRIPTOR, and closed here with the others; null: nothing. */
+    /** Passed as FILTER_DESCRIPTOR and closed with the other descriptors. Null if there is no seccomp filter. */
     readonly filterFd: number | null;
     /** Takes over our ends for a resident process. */
     readonly connect?: ResidentHooks['connect'] | undefined;
@@ -74,11 +76,12 @@ export async function openStreams(
     const { owner, latched } = options;
     const inputFd = options.input === null ? nullFd : keep(openUnnamed(options.inputPath, options.input));
     if (owner !== null) {
-      // Those of our own making only: /dev/null belongs to everybody.
+      // Change the owner only of what was created for this program. /dev/null is shared.
       for (const fd of descriptors)
         if (fd !== nullFd && fd !== filterFd) fchownSync(fd, owner.uid, owner.gid);
     }
-    // Looked up as late as can be, and each time: the store opens files without the mark as its log grows.
+    // List them for each start and as late as possible, because the Raft log store keeps opening files without
+    // O_CLOEXEC.
     const masked = maskDescriptors(findInheritableDescriptors(), nullFd);
     const others = Array.from({ length: Math.max(masked.length, FILTER_DESCRIPTOR - 2) }, (_, index) =>
       latched && index === 0 ? 'pipe' : (masked[index] ?? 'ignore'),
@@ -113,24 +116,24 @@ function connectResident(
   return blocking;
 }
 
-/** A descriptor, to be read, of a file that has no name any more. */
+/** Returns a read-only descriptor of an unlinked file with this content. */
 export function openUnnamed(path: string, content: string | Uint8Array): number {
   try {
     writeFileSync(path, content, { mode: 0o600 });
     return openSync(path, constants.O_RDONLY);
   } finally {
-    // A full disk may have taken the name, and nothing more.
+    // On a full disk the file may exist although the write failed.
     orNull(() => unlinkSync(path));
   }
 }
 
-/** O_CLOEXEC in the octal flags of /proc/PID/fdinfo (proc_pid_fdinfo(5)); all that Node opens bears it. */
+/** O_CLOEXEC in the octal flags of /proc/PID/fdinfo (proc_pid_fdinfo(5)). Node sets it on everything that it opens. */
 const CLOSE_ON_EXEC = 0o2000000;
 
 /**
- * Descriptors above the standard streams that would leak into a program, ascending: those that this process was itself
- * started with (a lock, or a pipe that somebody waits on), and those of native code, such as LevelDB's, which opens a
- * new one for each 4 MiB of the Raft log, at any time.
+ * Returns the descriptors above 2 that would leak into a program, in ascending order. They were either inherited by
+ * this process (a lock, or a pipe that its parent waits on) or opened by native code. LevelDB, for example, opens a
+ * new one for each 4 MiB of the Raft log.
  */
 function findInheritableDescriptors(): number[] {
   const open = orNull(() => readdirSync('/proc/self/fd')) ?? [];
@@ -140,14 +143,16 @@ function findInheritableDescriptors(): number[] {
     .sort((a, b) => a - b);
 }
 
-/** False for the one that listed the directory, which is closed by now. */
+/** False for the descriptor that listed the directory, which is closed by now. */
 function isInheritable(fd: number): boolean {
   const info = orNull(() => readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1')) ?? '';
   const flags = /^flags:\s*([0-7]+)/m.exec(info)?.[1];
   return flags !== undefined && (Number.parseInt(flags, 8) & CLOSE_ON_EXEC) === 0;
 }
 
-/** Entries of `stdio` from the third on with `nullFd` in the place of each of `descriptors`; Node can't close them. */
+/**
+ * Returns the `stdio` entries from 3 on, with `nullFd` covering each of `descriptors`, since Node cannot close them.
+ */
 function maskDescriptors(descriptors: readonly number[], nullFd: number): ('ignore' | number)[] {
   const last = descriptors.at(-1) ?? 2;
   return Array.from({ length: last - 2 }, (_, index) =>

@@ -1,6 +1,6 @@
 /**
- * One program from its start, behind a latch if need be, to the moment when nothing of it is left: where the launcher
- * can't be had, by small programs that become the next one until the last is the program.
+ * The fallback driver for nodes without the native launcher. It starts a program through a chain of tools that each
+ * exec the next, behind a start latch if needed, and supervises it until it is cleaned up.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -28,7 +28,7 @@ import { latched, StartLatch } from './start-latch.ts';
 
 interface StartDependencies extends CareDependencies {
   readonly pipes: PipePool;
-  /** Path of a shell that can wait as a latch. */
+  /** The path of the shell that serves as the start latch. */
   readonly shell: string;
 }
 
@@ -36,7 +36,7 @@ interface Spawned {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly streams: ProgramStreams;
-  /** Its control group; null without one. */
+  /** Its cgroup, if it has one. */
   readonly group: RunCgroup | null;
   readonly latch: StartLatch | null;
 }
@@ -59,7 +59,7 @@ async function startProgram(
   let startedAtNs = process.hrtime.bigint();
   const spawned = await spawnProgram(prepared, dependencies);
   const { pid, latch } = spawned;
-  // In the same turn as the start, or its end may be missed.
+  // Attach the listeners in the same turn of the event loop as the spawn, or the exit may be missed.
   const running = supervise(prepared, spawned, dependencies, () => startedAtNs);
   if (latch !== null) {
     const refused = await enter(order, spawned, dependencies.kill);
@@ -77,7 +77,7 @@ async function startProgram(
   return succeed({ pid, cpus, preparedAtMs, startedAtMs, isolation, ...running });
 }
 
-/** Behind a latch, when there is something to be done before the program's first instruction. */
+/** Uses a start latch if the process must join a cgroup or a partition before the program's first instruction. */
 async function spawnProgram(
   { order, directory, program, environment, access, input }: ProcessSpec,
   { isolator, pipes, shell }: StartDependencies,
@@ -100,7 +100,7 @@ async function spawnProgram(
       filterFd: isolator.openFilter(),
     });
     const stdio = [...streams.stdio];
-    // In a session and process group of its own.
+    // `detached` gives it its own session and process group.
     const options = { cwd: access.cwd ?? directory, env: environment, detached: true, stdio };
     const started = await startProcess(() => spawn(file, args, options));
     if (!started.ok) throw started.error;
@@ -114,7 +114,7 @@ async function spawnProgram(
   }
 }
 
-/** Null once the process is where it belongs, or why it must not go on. */
+/** Returns null once the process is in its cgroup and partition, or else the launch failure. */
 async function enter(
   order: LaunchOrder,
   { pid, group }: Spawned,
@@ -147,7 +147,7 @@ function supervise(
   const stdout = captureOf(streams.stdout, child.stdout);
   const stderr = captureOf(streams.stderr, child.stderr);
   const root = { pid, startTicks: readProcess(pid)?.startTicks ?? 0 };
-  // Only needed if this daemon crashes, so nothing waits for it but the removal.
+  // The record is only needed if the daemon crashes, so only the cleanup waits for it.
   const recorded = recordRoot(directory, root).catch((error: unknown) => {
     logger.warn({ err: error, runId }, 'process of a run could not be recorded');
   });
@@ -159,7 +159,7 @@ function supervise(
   });
   const conclude = async (): Promise<ProcessEnd> => {
     const exit = await exited;
-    // Both must be over: a sweep that goes on would kill a later start of the same attempt.
+    // Wait for both sweeps, because one that is still running would kill a later start of the same attempt.
     await Promise.all([sweep(), killing]);
     const { outOfMemoryAtBytes } = care;
     const [out, err] = await Promise.all([
@@ -185,8 +185,8 @@ function supervise(
 }
 
 /**
- * Resolves as soon as the program itself has ended, whoever still holds its pipes.
- * @param startedAtNs asked for at the end: a latch may hold the program up
+ * Resolves as soon as the main process exits, even if other processes still hold its pipes.
+ * @param startedAtNs is called at the exit, because a latch may delay the start
  */
 function watchExit(
   child: ChildProcess,
@@ -211,7 +211,9 @@ function watchExit(
   });
 }
 
-/** Bubblewrap tells a signal as a shell does; a program that itself ends with such a status says the same. */
+/**
+ * Bubblewrap reports signal N as exit status 128 + N, which cannot be told from a program exiting with that status.
+ */
 function readExit(
   code: number | null,
   signal: NodeJS.Signals | null,

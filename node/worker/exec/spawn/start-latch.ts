@@ -1,7 +1,7 @@
 /**
- * Holds a program before its first instruction, so that its process can be put into its partition and control group:
- * a shell waits for a line on descriptor 3 and then becomes the program. When the daemon dies the line never comes, the
- * read ends, and so does the shell.
+ * Holds a process before the program's first instruction, so that it can be moved into its partition and cgroup. A
+ * shell waits for a line on descriptor 3 and then execs the program. If the daemon dies first, the read fails and the
+ * shell exits.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,10 +10,10 @@ import { resolveProgram } from '../../command.ts';
 
 const DESCRIPTOR = 3;
 
-/** Shells put variables of their own into the environment. */
+/** The script unsets the variables that shells add to the environment. */
 const SCRIPT = `read -r go <&${DESCRIPTOR} && unset PWD OLDPWD SHLVL && exec ${DESCRIPTOR}<&- && exec "$@"`;
 
-/** Path of a shell; dash where it is, since it starts in half the time and adds nothing to the environment. */
+/** Returns the path of a shell. It prefers dash, which starts in half the time and adds nothing to the environment. */
 export async function findLatchShell(searchPath: string): Promise<string> {
   for (const name of ['dash', 'sh']) {
     const found = await resolveProgram(name, searchPath, '/');
@@ -22,7 +22,7 @@ export async function findLatchShell(searchPath: string): Promise<string> {
   return '/bin/sh';
 }
 
-/** The same program behind a latch. */
+/** Wraps a command in a latch. */
 export function latched(shell: string, words: readonly string[]): readonly [string, ...string[]] {
   return [shell, '-c', SCRIPT, 'latch', ...words];
 }
@@ -30,19 +30,19 @@ export function latched(shell: string, words: readonly string[]): readonly [stri
 export class StartLatch {
   readonly #pipe: Writable;
 
-  /** `child` was started with a pipe as its third descriptor. */
+  /** `child` must have a pipe as descriptor 3. */
   constructor(child: ChildProcess) {
     this.#pipe = child.stdio[DESCRIPTOR] as Writable;
-    // It breaks when the shell was killed while it waited; the end of the process tells that.
+    // The pipe breaks if the waiting shell is killed. The exit of the process reports that.
     this.#pipe.on('error', () => undefined);
   }
 
-  /** The program starts. */
+  /** Starts the program. */
   release(): void {
     this.#pipe.end('go\n', () => this.#pipe.destroy());
   }
 
-  /** The program is not to start: the shell ends. */
+  /** Makes the shell exit without starting the program. */
   async discard(): Promise<void> {
     const closed = this.#pipe.closed ? null : once(this.#pipe, 'close');
     this.#pipe.destroy();
