@@ -1,10 +1,10 @@
 /**
- * Makes the Debian package for machines like this one, of what `npm run build` has built:
+ * Builds the Debian package for this machine's architecture from the output of `npm run build`:
  *
- *     npm run package:deb [FOLDER]        fsched_VERSION_ARCHITECTURE.deb, here by default
+ *     npm run package:deb [FOLDER]        writes fsched_VERSION_ARCHITECTURE.deb, by default to this directory
  *
- * FSCHED_DEB_COMPRESSION replaces xz with another type of `dpkg-deb -Z`, such as none.
- * It needs dpkg-deb, strip and gzip only. The program brings its own Node, so it depends on no version of Debian's.
+ * FSCHED_DEB_COMPRESSION replaces xz with another type of `dpkg-deb -Z`, such as none. The script needs only dpkg-deb,
+ * strip and gzip. The package includes its own Node, so it does not depend on Debian's.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -30,7 +30,7 @@ const architecture = execFileSync('dpkg', ['--print-architecture'], { encoding: 
 const version = `${manifest.version}-1`;
 
 const root = mkdtempSync(join(tmpdir(), 'fsched-deb-'));
-/** Makes the folders on the way. */
+/** Resolves a path in the package, and creates its parent directories. */
 const at = (path) => {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   return join(root, path);
@@ -53,7 +53,7 @@ function layOutProgram() {
   cpSync(join(here, 'debian/fsched'), at('usr/bin/fsched'));
 }
 
-/** What is for other machines, or for building: it would be most of what is left beside Node. */
+/** Removes files for other architectures and for compiling, which would be most of the package apart from Node. */
 function dropForeign(folder) {
   const level = join(folder, 'node_modules/classic-level');
   for (const name of ['deps', 'binding.cc', 'binding.gyp']) rmSync(join(level, name), { recursive: true });
@@ -129,7 +129,7 @@ function layOutControl() {
     cpSync(join(here, 'debian', name), join(root, 'DEBIAN', name));
 }
 
-/** Whatever the umask here, and however the files came. */
+/** Normalizes the modes, regardless of the umask and of the source files' modes. */
 function setModes() {
   const programs = new Set([
     'usr/bin/fsched',

@@ -1,7 +1,7 @@
 /**
- * Makes the package for npm of what `npm run build` has built:
+ * Builds the npm package from the output of `npm run build`:
  *
- *     npm run package:npm [FOLDER]        fsched-VERSION.tgz, here by default
+ *   npm run package:npm [FOLDER]        writes fsched-VERSION.tgz, by default to this directory
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,10 +1,13 @@
-/** Links of the built site that lead nowhere. VitePress looks at those between pages only, and not at headings. */
+/** Finds dead links in the built site. VitePress checks only links between pages, and ignores anchors. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const SITE = 'http://site';
 
-/** A page and the link in it, each once. @param base the path under which the site will stand, such as `/` */
+/**
+ * Returns each dead link once, together with its page.
+ * @param base the URL path of the site, such as `/`
+ */
 export function deadLinks(folder: string, base: string): readonly string[] {
   const pages = new Map(
     globSync('**/*.html', { cwd: folder }).map((page) => [page, readFileSync(join(folder, page), 'utf8')]),

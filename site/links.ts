@@ -1,4 +1,4 @@
-/** Links as documents have them, for whoever reads these on a forge, and where they lead on the site. */
+/** Converts the documents' links, which are written for browsing the repository, to links within the site. */
 import { dirname, join, relative } from 'node:path/posix';
 
 /** The anchor of a heading, as GitHub makes it. */
@@ -8,7 +8,7 @@ export const anchorOf = (heading: string): string =>
     .replace(/[^\p{L}\p{N}_ -]/gu, '')
     .replaceAll(' ', '-');
 
-/** The page of a document, from the root of the site. */
+/** Returns a document's page, relative to the root of the site. */
 export function pageOf(file: string): string {
   if (file === 'README.md') return 'start.md';
   return file
@@ -21,15 +21,15 @@ export interface Known {
   /** Documents that have a page. */
   readonly documents: ReadonlySet<string>;
   readonly exists: (file: string) => boolean;
-  /** Told of each file that the site must have beside its pages. */
+  /** Called for each file other than a page that the site must include. */
   readonly needs: (file: string) => void;
 }
 
 /**
- * The text of a document, or a part of it, with links for a page of the site.
- * @param from the document, from the root of the repository
- * @param page where the text is shown
- * @throws if one leads nowhere
+ * Rewrites the links in `text` for a page of the site.
+ * @param from the source document, relative to the repository's root
+ * @param page the page that shows the text
+ * @throws if a link has no target
  */
 export function relink(text: string, from: string, page: string, known: Known): string {
   return text.replace(/(!?\[[^\]]*\])\(([^)\s]+)\)/g, (whole, label: string, link: string) => {
@@ -42,7 +42,7 @@ export function relink(text: string, from: string, page: string, known: Known): 
     if (file.endsWith('.md')) throw new Error(`${from}: ${file} has no page; add it to site/navigation.ts`);
     known.needs(file);
     if (label.startsWith('!')) return `${label}(/files/${file})`;
-    // What is no page is for the browser to fetch. VitePress leaves such a link as it is, so it has to be relative.
+    // Other files are downloads. VitePress does not rewrite such a link, so it must be relative.
     return `${label}(${relative(dirname(page), `files/${file}`)}){download}`;
   });
 }

@@ -1,9 +1,9 @@
 /**
- * The documentation as a site, made of the documents where they stand and of the OpenAPI document:
+ * Builds the documentation site from the repository's documents and the OpenAPI document:
  *
- *     npm run docs                      builds site/dist/html, for any web server; -- --base /PATH/ if it isn't at its root
- *     npm run docs:dev                  serves it, and follows changes of the documents
- *     npm run docs -- --install-only    only installs VitePress where needed
+ *     npm run docs                      builds site/dist/html; add `-- --base /PATH/` to serve it below a path
+ *     npm run docs:dev                  serves the site and reloads changed documents
+ *     npm run docs -- --install-only    only installs VitePress, if it is missing
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,20 +19,20 @@ import { HOME, stage, stageDocuments } from './stage.ts';
 
 const SITE = import.meta.dirname;
 
-/** Runs it to its end; where that is a bad one, so is ours. */
+/** Runs a program to completion. If it fails, this process fails too. */
 async function run(file: string, args: readonly string[]): Promise<void> {
   const child = spawn(file, args, { cwd: SITE, stdio: 'inherit' });
   const [status] = await once(child, 'exit');
   if (status !== 0) process.exit(status ?? 1);
 }
 
-/** Whether what npm notes at the end of an installation is newer than the list of what to install. */
+/** Whether npm's record of the last installation is newer than the lock file. */
 function isInstalled(): boolean {
   const noted = join(SITE, 'node_modules/.package-lock.json');
   return existsSync(noted) && statSync(noted).mtimeMs >= statSync(join(SITE, 'package-lock.json')).mtimeMs;
 }
 
-/** Takes up documents that change. What is wrong in one is told, and may be mended. */
+/** Stages the documents again when they change. An error is printed, and watching continues. */
 function followDocuments(): void {
   let due: NodeJS.Timeout | undefined;
   const restage = () => {

@@ -1,10 +1,10 @@
-/** The documents that the site shows, in the order in which somebody who runs a cluster needs them. */
+/** The documents of the site, in the order in which an operator needs them. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const ROOT = join(import.meta.dirname, '..');
 
-/** A document, and perhaps a heading in it, under the name that the navigation gives it. */
+/** A navigation label and its target: a document, optionally with a heading. */
 export interface Entry {
   readonly title: string;
   readonly link: string;
@@ -12,7 +12,7 @@ export interface Entry {
 export interface Group {
   readonly title: string;
   readonly entries: readonly Entry[];
-  /** Folded together until somebody looks for it. */
+  /** Whether the group starts collapsed. */
   readonly isFolded?: boolean;
 }
 
@@ -24,7 +24,7 @@ const groupOf = (title: string, links: Readonly<Record<string, string>>): Group 
 const titleOf = (file: string): string =>
   /^# (.+)$/m.exec(readFileSync(join(ROOT, file), 'utf8'))?.[1] ?? file;
 
-/** Each record, by its own heading. */
+/** The decision records, each labelled with its heading. */
 const decisions: Group = {
   title: 'Decisions',
   isFolded: true,

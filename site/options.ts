@@ -1,4 +1,4 @@
-/** The options of a node as a page, from the table that also makes the help of `fsched start`. */
+/** Generates the page of node options from the table that also defines the help of `fsched start`. */
 import { LIVE_OPTIONS } from '../node/config/live.ts';
 import { NODE_OPTIONS, type NodeOption } from '../node/config/options.ts';
 import { plain, tableOf } from './rest/fields.ts';

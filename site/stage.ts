@@ -1,4 +1,4 @@
-/** Gathers the pages of the site: the documents, with links for the site, and the reference of REST. */
+/** Collects the site's pages: the documents with rewritten links, and the REST reference. */
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Known, pageOf, relink } from './links.ts';
@@ -6,15 +6,15 @@ import { DOCUMENTS, NAVIGATION, ROOT } from './navigation.ts';
 
 const STAGE = join(import.meta.dirname, 'dist/pages');
 
-/** What only the site has: the head of its first page. */
+/** The header of the home page, which exists only on the site. */
 export const HOME = 'site/home.md';
 
-/** A page that is no document, but made of what the program knows of itself. */
+/** A page that is generated from the program's own definitions. */
 export interface GeneratedPage {
-  /** Where the navigation has it, after the documents there. */
+  /** The navigation group that lists the page, after its documents. */
   readonly group: string;
   readonly title: string;
-  /** Its file, from the root of the site. */
+  /** The path of the page, relative to the root of the site. */
   readonly page: string;
   readonly text: string;
 }
@@ -24,14 +24,14 @@ const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 function write(page: string, text: string): void {
   const path = join(STAGE, page);
   mkdirSync(dirname(path), { recursive: true });
-  // What is the same stays: a server that follows changes would load it again.
+  // Skip unchanged files, because the development server would reload them.
   if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text);
 }
 
-/** Without headings there is nothing to list beside the text, which gets that room. */
+/** A page without headings needs no outline, so its text gets that space. */
 const framed = (text: string): string => (/^## /m.test(text) ? text : `---\naside: false\n---\n\n${text}`);
 
-/** Gives the row of each error an anchor, so that the reference can lead there. */
+/** Gives each error's row an anchor, so that the REST reference can link to it. */
 const withAnchors = (text: string): string =>
   text.replace(/^\| (`([A-Z_]+)`) \|/gm, (_, shown: string, code: string) => {
     return `| <a id="${code.toLowerCase()}"></a>${shown} |`;
@@ -57,7 +57,7 @@ export function stageDocuments(): void {
   write('index.md', `${read(HOME)}${relink(beginning(read('README.md')), 'README.md', 'index.md', known)}`);
 }
 
-/** Everything anew, and what stands beside the pages. */
+/** Writes all pages and the files that they link to. */
 export function stage(generated: readonly GeneratedPage[]): void {
   rmSync(STAGE, { recursive: true, force: true });
   stageDocuments();
@@ -65,7 +65,7 @@ export function stage(generated: readonly GeneratedPage[]): void {
   write('sidebar.json', JSON.stringify(sidebarOf(generated)));
 }
 
-/** As VitePress takes it. */
+/** Returns the navigation in VitePress's sidebar format. */
 function sidebarOf(generated: readonly GeneratedPage[]) {
   const linkTo = (page: string) => `/${page}`.replace(/(index)?\.md/, '');
   return NAVIGATION.map(({ title, entries, isFolded = false }) => ({

@@ -30,7 +30,7 @@ export const SUITES: readonly string[] = RULES.flatMap(([, suite]) => suite ?? [
 
 const matches = (file: string, pattern: string): boolean => matchesGlob(file, `test/${pattern}.test.ts`);
 
-/** Returns absolute paths in start order. Files in deeper directories are loaded by `support/room.ts`. */
+/** Returns absolute paths in start order. The top-level file of each module loads the files in its directory. */
 export function filesOf(suites: readonly string[]): string[] {
   const files = globSync('test/*/*.test.ts', { cwd: ROOT })
     .filter((file) => suites.includes(RULES.find(([pattern]) => matches(file, pattern))?.[1] ?? ''))

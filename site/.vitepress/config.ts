@@ -1,11 +1,11 @@
-/** How VitePress makes the site of the pages that `stage.ts` has gathered. */
+/** The VitePress configuration for the pages that `stage.ts` collects. */
 import { readFileSync } from 'node:fs';
 import { defineConfig } from 'vitepress';
 import { anchorOf } from '../links.ts';
 
 const sidebar = JSON.parse(readFileSync(new URL('../dist/pages/sidebar.json', import.meta.url), 'utf8'));
 
-/** Ways of a cache, and who has them. */
+/** The icon shows cache ways, coloured by their owner. */
 const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <path fill="#0b62b8" d="M1 2h3v12H1z"/><path fill="#18794e" d="M6 2h3v12H6z"/><path fill="#b3400a" d="M11 2h4v12h-4z"/></svg>`;
 
@@ -31,7 +31,7 @@ export default defineConfig({
       options: {
         miniSearch: {
           searchOptions: {
-            // Each endpoint names all that it may be refused with: what explains it comes first.
+            // Every endpoint lists its error codes, so search ranks the pages that explain them first.
             boostDocument: (page: string) =>
               /\/(rest\/|changelog)/.test(page) ? 0.2 : /\/errors/.test(page) ? 2 : 1,
           },

@@ -1,4 +1,4 @@
-/** What the site reads of the OpenAPI document, as the product itself serves it. */
+/** The parts of the daemon's OpenAPI document that the site uses. */
 import type { Parameter, Schema } from '../../test/support/openapi-types.ts';
 import { startRest } from '../../test/unit/rest/harness.ts';
 
@@ -18,7 +18,7 @@ export interface Operation {
   readonly summary: string;
   readonly description?: string;
   readonly tags: readonly [string];
-  /** Absent where anybody may ask. */
+  /** Absent if the endpoint needs no token. */
   readonly 'x-scope'?: string;
   readonly parameters?: readonly Parameter[];
   readonly requestBody?: { readonly content: Readonly<Record<string, Media>> };
@@ -30,7 +30,7 @@ export interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
-/** The document, of a REST server with nothing behind it. */
+/** Gets the document from a REST server without a backend. */
 export async function readOpenApi(): Promise<OpenApiDocument> {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');

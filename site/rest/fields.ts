@@ -1,7 +1,7 @@
-/** Schemas as tables for people. */
+/** Renders schemas as Markdown tables. */
 import type { Schema } from './document.ts';
 
-/** Text of the program as Markdown in a table: what stands between backticks there is code, all else is text. */
+/** Escapes a description for a Markdown table cell. Text between backticks stays code. */
 export const plain = (text: string): string =>
   text
     .replaceAll('\n', ' ')
@@ -16,7 +16,7 @@ const nameOf = ($ref: string): string => $ref.replace('#/components/schemas/', '
 export const typeLink = ($ref: string): string =>
   `[${nameOf($ref)}](./types.md#${nameOf($ref).toLowerCase()})`;
 
-/** What values a schema takes, in words. */
+/** Describes the values that a schema accepts. */
 export function wordsOf(schema: Schema): string {
   const { $ref, anyOf, items, additionalProperties: others, type } = schema;
   if ($ref !== undefined) return typeLink($ref);
@@ -38,7 +38,7 @@ const WORDS: Readonly<Record<string, string>> = {
   null: 'null',
 };
 
-/** The object that a value is, may be or is a list of, unless it has a name and so a table of its own. */
+/** Returns the object schema within a nullable or array type, unless that schema is named and has its own table. */
 function insideOf(schema: Schema): readonly [suffix: string, schema: Schema] | null {
   if (schema.properties) return ['.', schema];
   if (schema.items) {
@@ -48,7 +48,7 @@ function insideOf(schema: Schema): readonly [suffix: string, schema: Schema] | n
   return schema.anyOf?.map(insideOf).find((inside) => inside !== null) ?? null;
 }
 
-/** A row for each field, also of objects within it: name, what it takes, what it is. */
+/** Returns one row per field, including nested fields, with its name, type and description. */
 function rowsOf({ properties = {}, required = [] }: Schema, marksNeeded: boolean, prefix = ''): string[][] {
   return Object.entries(properties).flatMap(([name, schema]) => {
     const inside = insideOf(schema);
@@ -64,7 +64,7 @@ function rowsOf({ properties = {}, required = [] }: Schema, marksNeeded: boolean
   });
 }
 
-/** @param marksNeeded whether the reader has to write it, and so to know which fields may be left out */
+/** @param marksNeeded whether to mark required fields, which matters for values that the reader writes */
 export function fieldsOf(schema: Schema, marksNeeded: boolean): string {
   if (!schema.properties) return `${wordsOf(schema)}.`;
   return tableOf(['field', 'value', 'description'], rowsOf(schema, marksNeeded));

@@ -1,4 +1,4 @@
-/** One endpoint as a section of a page. */
+/** Renders one endpoint as a section of a page. */
 import { STATUS_OF } from '../../node/rest/errors.ts';
 import type { Answer, Media, OpenApiDocument, Operation } from './document.ts';
 import { fieldsOf, plain, tableOf, typeLink, wordsOf } from './fields.ts';
@@ -12,7 +12,7 @@ export interface Endpoint {
 const exampleOf = ({ example, examples }: Media): unknown =>
   example ?? Object.values(examples ?? {})[0]?.value;
 
-/** Inside single quotes of a shell. */
+/** Quotes text for a shell. */
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 function curlOf({ method, path, operation }: Endpoint): string {
@@ -47,7 +47,7 @@ function answerOf([status, { description, content }]: readonly [string, Answer])
   return `${head}\n\n::: details An example\n\`\`\`${language}\n${shown.trimEnd()}\n\`\`\`\n:::`;
 }
 
-/** The codes that have a status, each with a link to what to do about it. */
+/** Lists the error codes with this status, each linked to its explanation. */
 const codesOf = (status: string): string =>
   Object.entries(STATUS_OF)
     .filter(([, of]) => of === Number(status))

@@ -1,4 +1,4 @@
-/** The reference of REST: a page for each group of endpoints, and one for the types of their answers. */
+/** The REST reference: one page per group of endpoints, and one for the response types. */
 import type { GeneratedPage } from '../stage.ts';
 import type { OpenApiDocument } from './document.ts';
 import { fieldsOf, plain } from './fields.ts';

@@ -1,10 +1,10 @@
 /**
- * What a running cluster costs, with real daemons on this machine:
+ * Measures the overhead of real daemons on this machine:
  *
  *     npm run bench:cluster
  *
- * start to ready; idle memory; overhead of a trivial run against a bare spawn of the same program. How fast it mends
- * itself is measured by the gauntlet.
+ * It reports the start-up time, idle memory, and the latency of a trivial run against a bare spawn of the same
+ * program. The gauntlet measures recovery time.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -46,7 +46,7 @@ async function measureIdle(cluster: TestCluster): Promise<void> {
   printRow(`resident memory, idle for ${values.idle} s`, 'MiB', resident);
 }
 
-/** Bare and through the scheduler in turn, so that a slow moment of the machine hits both. */
+/** Alternates bare spawns and scheduled runs, so that a slow phase of the machine affects both. */
 async function measureOverhead(cluster: TestCluster): Promise<void> {
   const { first } = cluster;
   const file = join(first.dataDir, 'trivial.sh');

@@ -1,13 +1,15 @@
 /**
- * Acknowledged writes a second, on a majority of three synced disks, beside etcd on the same machine:
+ * Measures writes per second that a majority of three synced disks has acknowledged, compared with etcd:
  *
  *     npm run bench:consensus [-- --seconds 3 --rounds 5 --only rest --warm-up 8]
  *
- * --learners N: so many members beside them that don't vote, for `api`. Values have 256 bytes. `api` is the consensus API
- * in one process; `rest` are runs that wait in the queue of three real daemons, submitted to the master; `etcd` (apt-get
- * install etcd-server) is asked by gRPC. They take turns, and a ratio is the median of those of the rounds.
- * Each is measured after `--warm-up` seconds of the same load: nodes run for weeks, and in its first seconds V8 compiles
- * what it runs.
+ * - `api` is the consensus API in one process. `--learners N` adds N non-voting members to it.
+ * - `rest` submits runs to the master of three real daemons, where they stay queued.
+ * - `etcd` (apt-get install etcd-server) is called through gRPC.
+ *
+ * Values have 256 bytes. The systems take turns, and each ratio is the median over the rounds. Each measurement
+ * follows `--warm-up` seconds of the same load, because real nodes run for weeks and V8 is still compiling in the
+ * first seconds.
  */
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -45,7 +47,7 @@ async function writeToEtcd(stack: AsyncDisposableStack): Promise<Write> {
   return () => etcd.put(Buffer.from(`run-${++keys}`), VALUE);
 }
 
-/** All CPUs are taken by runs that don't end: what comes after them waits. */
+/** Occupies all CPUs with runs that never finish, so that later runs are only queued. */
 async function writeToRest(stack: AsyncDisposableStack): Promise<Write> {
   const flags = [
     '--queue-limit',
@@ -88,7 +90,7 @@ const names = (Object.keys(WRITERS) as Name[]).filter(isChosen);
 const rates = new Map<string, number[]>();
 for (let round = 0; round < Number(values.rounds); round += 1) {
   for (const name of names) {
-    // Alone: what the others' nodes do while they rest would count, too.
+    // Only one system runs at a time, because the idle nodes of the others would use CPU too.
     await using stack = new AsyncDisposableStack();
     const write = await WRITERS[name](stack);
     for (const clients of CLIENTS) await rateOf(write, clients, Number(values['warm-up']) / CLIENTS.length);

@@ -1,6 +1,6 @@
 /**
- * Three nodes of etcd on this machine, as Debian's `etcd-server` installs it: what our consensus is measured beside. It is
- * asked as its own clients ask it, by gRPC on one connection: a message is five bytes of a head and protobuf.
+ * A local three-node etcd cluster from Debian's `etcd-server`, the baseline for the consensus benchmark. Like etcd's
+ * own clients, this one uses gRPC on one connection. A message is a five-byte header followed by protobuf.
  */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
@@ -21,7 +21,7 @@ export class Etcd implements AsyncDisposable {
     this.#session = session;
   }
 
-  /** Its client talks to the leader. */
+  /** Starts the cluster and connects to its leader. */
   static async start(): Promise<Etcd> {
     await using stack = new AsyncDisposableStack();
     const root = await temporaryDirectory(stack, 'etcd');
@@ -73,7 +73,7 @@ export class Etcd implements AsyncDisposable {
   }
 }
 
-/** Of protobuf: bytes behind their number and length. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, value: Uint8Array): Buffer {
   const length = value.length < 128 ? [value.length] : [(value.length & 127) | 128, value.length >> 7];
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), value]);

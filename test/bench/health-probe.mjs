@@ -1,4 +1,4 @@
-/** A thread of `hostile.ts`: asks daemons how they are, over and over, and tells how long each answer took. */
+/** A worker thread of `hostile.ts`. It polls the daemons' health endpoints and reports each response time. */
 import { setTimeout } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 

@@ -1,10 +1,10 @@
 /**
- * How long `GET /healthz` takes on each of three daemons while a stranger or a member attacks them (`test/hostile`):
+ * Measures the latency of `GET /healthz` on three daemons under the attacks of `test/hostile`:
  *
  *     npm run bench:hostile [-- --seconds 5 --only 'large frames']
  *
- * Each attack is made again and again for so long. The attacker is this process, on the same machine, so it takes its
- * share of the CPUs. Another thread asks, so that the attacker's own work isn't counted.
+ * Each attack repeats for `--seconds`. This process is the attacker, so it competes with the daemons for CPU. The
+ * health requests come from another thread, so that the attacker's own work is not measured.
  */
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -38,7 +38,7 @@ async function startProbe({ nodes }: Battlefield): Promise<Worker> {
   return new Worker(new URL('./health-probe.mjs', import.meta.url), { workerData });
 }
 
-/** What the probe has measured since it was last asked. */
+/** Returns the latencies that the probe has measured since the previous call. */
 async function readings(probe: Worker): Promise<number[]> {
   probe.postMessage('what did you see?');
   const [tookMs] = await once(probe, 'message');

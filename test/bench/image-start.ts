@@ -18,7 +18,7 @@ import { TenantCaller } from '../support/tenant-caller.ts';
 
 const GOAL_MS = 40;
 const ROUNDS = Number(process.argv[2] ?? 21);
-/** As many as a slim Python image has. */
+/** The number of files in a slim Python image. */
 const FILES = 6000;
 
 using registry = await MockRegistry.start();

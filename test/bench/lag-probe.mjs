@@ -1,5 +1,5 @@
 /**
- * Loaded into daemons by `loop-lag.ts`: on SIGUSR2 writes how late the event loop was since the last time, in
+ * Preloaded into daemons by `loop-lag.ts`. On SIGUSR2 it writes the event-loop lag since the previous signal, in
  * milliseconds.
  */
 import { writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ if (isMainThread) {
   const lag = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   lag.enable();
   process.on('SIGUSR2', () => {
-    // The resolution itself is part of every reading.
+    // Every reading includes the sampling interval, which is subtracted here.
     const [p99, max] = [lag.percentile(99), lag.max].map((ns) => ns / 1e6 - RESOLUTION_MS);
     lag.reset();
     writeFileSync(join(process.env.LAG_DIRECTORY, `${process.pid}.json`), JSON.stringify({ p99, max }));

@@ -1,4 +1,4 @@
-/** How late the event loops of three daemons get: for each kind of load the worst of them. Run: `npm run bench:lag`. */
+/** Measures the worst event-loop lag of three daemons under each kind of load. Run: `npm run bench:lag`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AS_SHIPPED, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
@@ -46,7 +46,7 @@ await measure('1000 lists of runs', async () => {
 });
 const other = await master.upload('other.sh', 'echo other\n');
 await master.post('/controller/task/benchmark', { ...request, task_id: other });
-/** What hostile programs leave, or are, while the node ends them: each a script of a shell. */
+/** Shell scripts whose processes or files are expensive for the node to clean up. */
 const HOSTILE = {
   'a run that leaves 60,000 files':
     'i=0; while [ $i -lt 600 ]; do mkdir $i; (cd $i; seq 100 | xargs touch); i=$((i + 1)); done',
@@ -74,7 +74,7 @@ await measure('training the model', async () => {
     return training.running === null;
   });
 });
-// Last, for its runs go on for long.
+// This comes last, because its runs keep going for a long time.
 await measure(`a stampede: ${STAMPEDE.clients} batches of ${STAMPEDE.runs} runs at once`, async () => {
   await master.upload('many.sh', 'echo many\n');
   const runs = Array.from({ length: STAMPEDE.runs }, () => ({ function_name: 'many' }));

@@ -1,8 +1,8 @@
 /**
- * What each layer of the worker adds to a program, by the node's launcher and without it: a bare start of the same program,
- * and a dispatch to its report with nothing, pinned, in a partition (of an emulation that answers at once, so that what is
- * measured is the latch), with limits, as another user, and in the sandbox. All in one run, in turn, so that whatever else
- * happens on the machine falls on all of them. Run: `npm run bench:launch -- [ROUNDS]`.
+ * Measures the latency that each layer of the worker adds to a program, with and without the native launcher. It
+ * compares a bare spawn with the time from dispatch to report: without isolation, pinned, in a partition, with limits,
+ * as another user, and in the sandbox. The partition is emulated and responds at once, so it measures only the latch.
+ * The variants are interleaved, so that noise affects all of them equally. Run: `npm run bench:launch -- [ROUNDS]`.
  */
 import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -23,7 +23,7 @@ import { dispatchOf } from '../builders/nouns.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 import { printHead, printRow, summarize } from './statistics.ts';
 
-/** Takes every process, so that programs are held at the latch. */
+/** Accepts every process, so that each program waits at the latch. */
 class LatchedPartitions extends UnenforcedPartitions {
   override view(): PartitionsView {
     return { ...super.view(), state: 'holding' };

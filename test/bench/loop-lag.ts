@@ -1,4 +1,4 @@
-/** How late the event loops of daemons get: the loop also sends heartbeats, and a late heartbeat is an election. */
+/** Measures the event-loop lag of daemons. The loop also sends heartbeats, so a long lag causes an election. */
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -12,7 +12,10 @@ export interface Lag {
   readonly max: number;
 }
 
-/** Only of daemons that are started afterwards. Returns what tells the worst of some since it was last asked. */
+/**
+ * Instruments the daemons that start after this call. The returned function gives the worst lag among `nodes` since
+ * they were last sampled.
+ */
 export async function watchLag(
   stack: AsyncDisposableStack,
 ): Promise<(nodes: readonly DaemonProcess[]) => Promise<Lag>> {

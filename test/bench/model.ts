@@ -1,6 +1,6 @@
 /**
- * What the model costs a daemon: how long a prediction takes, how late the event loop gets while a training runs, and
- * the memory of both. Run: `npm run bench:model [-- --cold]`.
+ * Measures what the model costs a daemon: prediction latency, event-loop lag during training, and the memory of both.
+ * Run: `npm run bench:model [-- --cold]`.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +14,7 @@ const MIB = 1024 * 1024;
 const residentMib = (): number => process.memoryUsage().rss / MIB;
 const families = await shippedFamilies();
 const [{ geometry, curves } = { geometry: { ways: 1, wayBytes: 1 }, curves: [] }] = families;
-// As a benchmark leaves them: a size, and half of it.
+// A benchmark produces two curves: one for its input size and one for half of it.
 const [known, asked] = [curves.slice(0, 2), curves[2]];
 if (asked === undefined) throw new Error('the shipped curves are missing');
 
@@ -22,7 +22,7 @@ const before = residentMib();
 const opening = performance.now();
 await using model = await NeuralModel.open();
 const openedMs = performance.now() - opening;
-// A daemon does so as soon as the cluster has a profile.
+// A daemon warms the model up as soon as the cluster has a profile.
 if (!process.argv.includes('--cold')) await model.warmUp();
 const predictMs: number[] = [];
 for (let i = 0; i < PREDICTIONS; i++) {
@@ -39,7 +39,7 @@ async function lagOf(
   lag.enable();
   await work();
   lag.disable();
-  // The resolution itself is part of every reading.
+  // Every reading includes the sampling interval, which is subtracted here.
   return {
     median: lag.percentile(50) / 1e6 - 1,
     p99: lag.percentile(99) / 1e6 - 1,

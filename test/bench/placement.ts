@@ -1,8 +1,10 @@
 /**
- * npm run bench:placement [-- --domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
- * What it takes to decide which run comes next and where: runs end one after the other, and the queue goes on. Queue,
- * shares, limits, plugins and index are those of production; the log, node health and explanations are left out.
- * Times are CPU time.
+ * Measures the CPU time of choosing and placing the next run, while runs finish one by one and the queue stays full:
+ *
+ *     npm run bench:placement [-- --domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
+ *
+ * The queue, fair shares, limits, plugins and index are production code. The log, node health and explanations are
+ * left out.
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
@@ -27,7 +29,7 @@ const FUNCTIONS = 50;
 const LIMITED = 'f7';
 const TASKS = new Map(Array.from({ length: FUNCTIONS }, (_, at) => [`f${at}`, { name: `f${at}` }]));
 const DECISIONS = 100_000;
-/** So many others see nothing of it: V8 compiles what is hot first. */
+/** The number of unmeasured decisions during which V8 compiles the hot code. */
 const WARM_UP = 20_000;
 
 const { values } = parseArgs({
@@ -66,7 +68,7 @@ class Cluster {
     tenants: { get: () => undefined, wayMsOn: () => 0 },
     clock: systemClock,
   });
-  /** Of some functions only so many run at a time, and never come to that. */
+  /** One function has a concurrency limit, which is never reached. */
   readonly #limits = new ConcurrencyLimits({
     stateStore: {
       task: (name) => TASKS.get(name),
@@ -86,7 +88,7 @@ class Cluster {
     this.#random = random;
   }
 
-  /** Before time is taken: who hands runs in makes them. */
+  /** Creates the runs before timing starts, because that work belongs to submission and not to scheduling. */
   make(count: number): void {
     this.#made = Array.from({ length: count }, (_, index) => {
       const [tenant, ways] = [`t${index % this.#tenants}`, this.#random.between(1, 12)];
@@ -102,7 +104,7 @@ class Cluster {
     }
   }
 
-  /** Starts what fits. @returns how many */
+  /** Places the runs that fit, and returns their number. */
   plan(): number {
     if (this.#kept.size > 0) this.#kept.clear();
     let placed = 0;
@@ -118,7 +120,7 @@ class Cluster {
     return placed;
   }
 
-  /** One of the runs is over, whichever. */
+  /** Finishes a random running run. */
   end(): void {
     const at = this.#random.between(0, this.#running.length - 1);
     const ended = this.#running[at];
@@ -134,7 +136,7 @@ class Cluster {
   }
 }
 
-/** Runs end and others start in their place. @returns microseconds for each that starts, and for each that is handed in */
+/** Replaces finished runs with queued ones. Returns the microseconds per placement and per submission. */
 function measure(
   domains: number,
   queued: number,

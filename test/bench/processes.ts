@@ -1,4 +1,4 @@
-/** Servers that a benchmark starts beside the daemon, and ends. */
+/** Starts and stops the servers that a benchmark runs beside the daemon. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -12,7 +12,7 @@ export async function temporaryDirectory(stack: AsyncDisposableStack, name: stri
   return directory;
 }
 
-/** @param signal by which it is ended with the stack */
+/** @param signal stops the server when the stack is disposed of */
 export async function startServer(
   stack: AsyncDisposableStack,
   [program = '', ...args]: readonly string[],
@@ -30,7 +30,7 @@ export async function startServer(
   return child;
 }
 
-/** Tries until `probe` gives something, which it returns; fails as soon as the server has ended. */
+/** Polls `probe` and returns its first result. Fails as soon as the server exits. */
 export async function untilReady<T>(server: ChildProcess, probe: () => Promise<T>): Promise<T> {
   const found = await eventually(`an answer of ${server.spawnfile}`, async () => {
     if (server.exitCode !== null || server.signalCode !== null) return 'ended';

@@ -1,13 +1,13 @@
 /**
- * What a trivial run costs: here, without any scheduler, and with others, all on this machine in one go.
+ * Compares the cost of a trivial run under fsched, other schedulers and no scheduler, all on this machine.
  *
  *     npm run bench:runs [-- --runs 100 --rounds 5 --clients 8 --only fsched,slurm --json FILE]
- *     npm run bench:runs -- --install             gets the peers of npm and PyPI into a cache of this user first
- *     npm run bench:runs -- --lag --seconds 60    instead: how late our event loops get while clients run it
+ *     npm run bench:runs -- --install             first installs the peers from npm and PyPI into the user's cache
+ *     npm run bench:runs -- --lag --seconds 60    measures fsched's event-loop lag under this load instead
  *
- * In each round every system is started alone (what the others do while they rest would count, too), warmed up, and
- * asked by one client, then by several. A ratio is the median of those of the rounds, each to the bare starts of its
- * round.
+ * Each round starts every system alone, because idle systems use CPU too. It warms the system up and measures it with
+ * one client, then with several. A ratio compares with the bare spawns of the same round, and is the median over the
+ * rounds.
  */
 import { writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -44,7 +44,7 @@ const median = (sample: readonly number[]): number => quantile(sample, 0.5);
 const isChosen = ({ name }: System): boolean =>
   values.only.split(',').some((word) => name.toLowerCase().includes(word.toLowerCase()));
 
-/** Says what it leaves out. */
+/** Prints a note if the system is not installed. */
 function isThere(system: System): boolean {
   if (values.install && system.missing() !== null) system.install?.();
   const missing = system.missing();
@@ -52,7 +52,7 @@ function isThere(system: System): boolean {
   return missing === null;
 }
 
-/** Of one round. */
+/** The measurements of one system in one round. */
 interface Measured {
   readonly ms: readonly number[];
   readonly perSecond: number;
@@ -67,7 +67,7 @@ async function measure(system: System): Promise<Measured> {
   return { ms, perSecond: runs / seconds };
 }
 
-/** All rounds of each system that never failed. */
+/** Returns the rounds of each system. A system that fails in any round is dropped. */
 async function measureInTurn(systems: readonly System[]): Promise<Map<string, Measured[]>> {
   const measured = new Map(systems.map(({ name }): [string, Measured[]] => [name, []]));
   for (let round = 0; round < rounds; round += 1)

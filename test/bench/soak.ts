@@ -1,9 +1,9 @@
 /**
- * Whether memory and disk of three daemons stay flat under a load that goes on:
+ * Checks that the memory and disk use of three daemons stay flat under sustained load:
  *
  *     npm run bench:soak [-- --minutes 15 --rate 25 --keep-runs 10000 --svg soak.svg]
  *
- * Trivial runs are submitted at that rate, a second; now and then it is looked at what each node holds.
+ * It submits `--rate` trivial runs per second and samples each node periodically.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '15' },
     rate: { type: 'string', default: '25' },
-    /** With fewer it shows sooner what is left to grow once as many runs as are kept have come. */
+    /** A lower value reaches the retention limit sooner, after which any growth is a leak. */
     'keep-runs': { type: 'string', default: '10000' },
     svg: { type: 'string' },
   },
@@ -28,7 +28,7 @@ const LOOKS = 60;
 interface Look {
   readonly minute: number;
   readonly runs: number;
-  /** Of each node, MiB. */
+  /** Per node, in MiB. */
   readonly memory: readonly number[];
   readonly disk: readonly number[];
 }
@@ -39,7 +39,7 @@ async function memoryOf({ pid }: DaemonProcess): Promise<number> {
 }
 
 async function diskOf({ dataDir }: DaemonProcess): Promise<number> {
-  // Files may go while they are counted: then `du` complains, and tells the rest.
+  // `du` fails if a file disappears during the scan, but still prints the total of the rest.
   const run = promisify(execFile)('du', ['-sk', dataDir]).catch((error: { stdout: string }) => error);
   return Number.parseInt((await run).stdout, 10) / 1024;
 }

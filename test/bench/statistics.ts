@@ -8,7 +8,7 @@ export interface Summary {
   readonly max: number;
 }
 
-/** @param share of the sample that is smaller: 0.5 is the median, 1 the largest */
+/** @param share the fraction of the sample below the result: 0.5 gives the median, and 1 the maximum */
 export function quantile(sample: readonly number[], share: number): number {
   const sorted = [...sample].sort((left, right) => left - right);
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;

@@ -1,12 +1,12 @@
 /**
- * A client that asks one node for the same again and again, on connections that stay open. It shares the CPUs with the
- * nodes that are measured, and takes less of them than `fetch` would.
+ * A client that repeats one request to one node over keep-alive connections. It competes for CPU with the measured
+ * nodes, and uses less than `fetch` would.
  */
 import { once } from 'node:events';
 import { Agent, request } from 'node:http';
 import type { DaemonProcess } from '../support/daemon-process.ts';
 
-/** @param status of the answer that is expected; what it says isn't read */
+/** @param status the expected response status. The body is discarded. */
 export function submitterTo(
   stack: AsyncDisposableStack,
   node: DaemonProcess,

@@ -1,6 +1,6 @@
 /**
- * Three voters in this process, each with a log on disk that is synced before it counts, and links that cost nothing: the
- * consensus API alone. Who doesn't vote would have a disk of its own, and has its log in memory here.
+ * The consensus API alone: three voters in this process, each with a synced log on disk, and in-memory links. Learners
+ * keep their logs in memory, because in production they would not share the voters' disk.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,14 +1,17 @@
-/** Archives as bytes, also such as no program packs. */
+/** Builds archives byte by byte, including ones that no real tool would produce. */
 import { crc32 } from 'node:zlib';
 
-/** A zip whose files are stored as they are. @param mode of Unix, with the type of the file */
+/**
+ * Builds an uncompressed zip.
+ * @param mode the Unix mode, including the file type
+ */
 export function storedZip(files: Readonly<Record<string, string>>, mode = 0): Buffer {
   const bodies: Buffer[] = [];
   const directory: Buffer[] = [];
   let offset = 0;
   for (const [name, text] of Object.entries(files)) {
     const [path, content] = [Buffer.from(name), Buffer.from(text)];
-    // Version, flags, method, time and date; then what both headers have in common.
+    // The fields that the local and central headers share, starting with version, flags, method, time and date.
     const common = Buffer.alloc(26);
     common.writeUInt16LE(20, 0);
     common.writeUInt32LE(crc32(content), 10);

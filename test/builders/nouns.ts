@@ -1,4 +1,4 @@
-/** Nouns for tests: each builder gives a whole one, and a test says only what it is about. */
+/** Builders of entities for tests. Each returns a complete value, so a test sets only the fields that it is about. */
 
 import { apiTokenHash, joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Alias } from '../../protocols/schema/alias.ts';
@@ -11,7 +11,7 @@ import type { Profile } from '../../protocols/schema/task.ts';
 import type { ApiToken, JoinToken } from '../../protocols/schema/token.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
 
-/** A peer id that says whose it is: of the form of Ed25519 keys, though nobody has the key. */
+/** A peer id that contains `name`. It has the form of an Ed25519 id, but no key belongs to it. */
 export const peerId = (name: string): string =>
   `12D3KooWA${name.replace(/[^1-9A-HJ-NP-Za-km-z]/g, 'x')}`.padEnd(52, '1');
 
@@ -68,7 +68,7 @@ export const webhookOf = (name: string, changes: Partial<Webhook> = {}): Webhook
   ...changes,
 });
 
-/** Of the task of `state/fixtures.ts`. */
+/** A schedule for the task in `state/fixtures.ts`. */
 export const scheduleOf = (name: string, changes: Partial<Schedule> = {}): Schedule => ({
   id: `id-of-${name}`,
   name,

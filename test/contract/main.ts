@@ -1,8 +1,10 @@
 /**
- * npm run test:contract [-- --seconds N] [--seed S]
- * A real daemon is asked whatever its OpenAPI document allows, and much that it doesn't: no answer may be a failure of the
- * node, or one that the document doesn't tell. Schemathesis makes the requests; it is installed at the first time. Ends
- * with 1 where something is wrong, and with 69 where Schemathesis can't be had.
+ * Fuzzes a real daemon with requests that Schemathesis generates from its OpenAPI document, both valid and invalid:
+ *
+ *     npm run test:contract [-- --seconds N] [--seed S]
+ *
+ * No response may be a server error or contradict the document. Schemathesis is installed on first use. The exit code
+ * is 1 if a check fails, and 69 if Schemathesis cannot be installed.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -19,7 +21,7 @@ const HOME = join(
 );
 const PROGRAM = join(HOME, 'bin/schemathesis');
 
-/** What can't be asked at random, each with a test of its own. */
+/** Operations that cannot be called at random. Each has its own test. */
 const LEFT_OUT = {
   followEvents: 'its answer has no end',
   addWorker: 'it would dial whatever it is given',
@@ -28,7 +30,9 @@ const LEFT_OUT = {
   benchmarkTask: 'it answers when valgrind is done',
 };
 
-/** Not that what fits the schemas is accepted: a cron expression or a deadline may well be none. */
+/**
+ * There is no check that schema-valid input is accepted, because a cron expression or deadline may still be invalid.
+ */
 const CHECKS = [
   'not_a_server_error',
   'status_code_conformance',
@@ -40,7 +44,7 @@ const CHECKS = [
   'allow_header_conformance',
 ];
 
-/** @returns whether it is there */
+/** Returns whether Schemathesis is available. */
 function install(): boolean {
   if (existsSync(PROGRAM)) return true;
   const run = (program: string, ...args: readonly string[]) =>
@@ -61,7 +65,7 @@ if (!install()) {
 
 await using cluster = await TestCluster.of(1, ['--rate-limit', 'none']);
 const { rest, apiToken } = cluster.first;
-// The function of the document's examples.
+// The examples in the OpenAPI document use this function.
 await cluster.first.upload('my_function.mjs', 'console.log(42);\n');
 const { status } = spawnSync(
   PROGRAM,
@@ -70,7 +74,7 @@ const { status } = spawnSync(
     `${rest}/openapi.json`,
     ...['--checks', CHECKS.join()],
     ...['--header', `Authorization: Bearer ${apiToken}`],
-    // What it calls coverage takes it more than ten minutes with this document.
+    // The coverage phase is skipped, because it takes more than ten minutes on this document.
     ...['--phases', 'examples,fuzzing', '--max-time', values.seconds],
     ...['--generation-database', 'none'],
     ...(values.seed === undefined ? [] : ['--seed', values.seed]),

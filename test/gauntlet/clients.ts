@@ -1,6 +1,6 @@
 /**
- * Clients of a cluster whose nodes come and go. Each writes and reads by REST through all of them and does what a
- * careful client does: a write that wasn't answered, or was put off, is repeated elsewhere by the same key.
+ * REST clients that write and read through all nodes while nodes fail. A write that gets no response, or a retryable
+ * one, is repeated on another node with the same idempotency key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isTerminal } from '../../protocols/schema/run.ts';
@@ -11,19 +11,22 @@ import { eventually } from '../support/eventually.ts';
 import { type Acceptance, History, type SeenRun } from './history.ts';
 
 const FUNCTION = 'gauntlet';
-/** Tells attempts apart. */
+/** Prints the attempt number, so that the results of different attempts differ. */
 const PROGRAM = 'echo "$FSCHED_RUN_ID $FSCHED_ATTEMPT"\n';
-/** Between two rounds of a client, on average: some five runs a second with three clients. */
+/** The mean pause between a client's rounds. Three clients submit about five runs per second. */
 const REST_MS = 500;
-/** Between two writes of who looks for the next one that is accepted. */
+/** The pause between writes while a client measures or retries through an outage. */
 const EAGER_MS = 10;
-/** Short, so that who goes on after a stop finds questions that began when the others had gone on already. */
+/**
+ * The request timeout. It is short, so that a node that resumes from a pause finds requests that were sent after the
+ * other nodes had moved on.
+ */
 const PATIENCE_MS = 1000;
-/** Answers that ask to try again: too many runs wait; there is no master. */
+/** Retryable statuses: the queue is full, or there is no master. */
 const PUT_OFF: readonly number[] = [429, 503];
-/** What is read again is among so many that were accepted last. */
+/** A client rereads one of this many most recently accepted runs. */
 const REMEMBERED = 100;
-/** How often a client behaves as if it had lost the answer. */
+/** The probability that a client repeats a write as if the response had been lost. */
 const FORGETFULNESS = 0.2;
 
 export class Clients implements AsyncDisposable {
@@ -36,7 +39,7 @@ export class Clients implements AsyncDisposable {
   #isOver = false;
   #living: readonly Promise<void>[] = [];
 
-  /** @param name that no other clients of this cluster have */
+  /** @param name the prefix of idempotency keys, which must be unique within the cluster */
   constructor(name: string, nodes: readonly DaemonProcess[], random: Prng) {
     this.#name = name;
     this.#nodes = nodes;
@@ -49,7 +52,7 @@ export class Clients implements AsyncDisposable {
     this.#living = this.#nodes.map((_, at) => this.#live(at));
   }
 
-  /** Longest time without an accepted write, ms, from now until writes are accepted and it is `over`. */
+  /** Writes until `over` has settled and writes succeed. Returns the longest gap between accepted writes, in ms. */
   async longestGap(via: readonly DaemonProcess[], over: Promise<unknown>): Promise<number> {
     const accepted = [performance.now()];
     let isOver = false;
@@ -70,7 +73,7 @@ export class Clients implements AsyncDisposable {
     return Math.max(...accepted.slice(1).map((atMs, before) => atMs - (accepted[before] ?? 0)));
   }
 
-  /** Waits until all runs that were accepted are over, and reads each once more. @returns what can't be */
+  /** Waits for all accepted runs to finish, reads each once more, and returns the violations. */
   async verdict(): Promise<Violation[]> {
     await this[Symbol.asyncDispose]();
     const ids = this.history.accepted.map(({ runId }) => runId);
@@ -78,7 +81,7 @@ export class Clients implements AsyncDisposable {
       const reply = await this.#nodes[0]?.get('/cluster');
       return reply?.status === 200 && reply.json.queued + reply.json.running === 0;
     };
-    // What is left of a run that is stuck is told by the history.
+    // A timeout is ignored here, because the history reports stuck runs.
     await eventually('all runs to be over', isPeaceful).catch(() => undefined);
     const readers = this.#nodes.map(async (node) => {
       for (let runId = ids.pop(); runId !== undefined; runId = ids.pop()) await this.#readSurely(node, runId);
@@ -87,13 +90,13 @@ export class Clients implements AsyncDisposable {
     return [...this.unexpected, ...this.history.violations()];
   }
 
-  /** Ends all that they do. */
+  /** Stops all clients. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#living);
   }
 
-  /** Writes through one node; reads it through the next, and something older through its own. */
+  /** Writes through node `at`, reads that run through the next node, and reads an older run through node `at`. */
   async #live(at: number): Promise<void> {
     while (!this.#isOver) {
       const accepted = await this.#write(this.#nodes, at);
@@ -106,7 +109,7 @@ export class Clients implements AsyncDisposable {
     }
   }
 
-  /** Until it is accepted. @returns null when it was given up, because all is over */
+  /** Retries until the write is accepted. Returns null if the clients are stopped first. */
   async #write(
     nodes: readonly DaemonProcess[],
     first: number,
@@ -134,7 +137,7 @@ export class Clients implements AsyncDisposable {
     return eventually(`an answer of ${node.name} for ${runId}`, () => this.#read(node, runId));
   }
 
-  /** @returns whether it was answered */
+  /** Returns whether the node gave a definite response. */
   async #read(node: DaemonProcess | undefined, runId: string): Promise<boolean> {
     const beganAtMs = performance.now();
     const reply = await ask(node, `/runs/${runId}`);
@@ -152,7 +155,7 @@ export class Clients implements AsyncDisposable {
   }
 }
 
-/** Null: it isn't there, or didn't answer in time. */
+/** Returns null if the node is down or the request times out. */
 async function ask(
   node: DaemonProcess | undefined,
   path: string,

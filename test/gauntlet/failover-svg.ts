@@ -1,4 +1,4 @@
-/** Draws how long no write was accepted after a fault, as shares of the trials. Pure. */
+/** Plots the cumulative distribution of the time without accepted writes after a fault. Pure. */
 
 import { svgPage } from '../../predictor/svg-page.ts';
 import { quantile } from '../bench/statistics.ts';
@@ -29,7 +29,7 @@ function x(ms: number): number {
 }
 const y = (share: number): number => round(bottom - share * (bottom - PLOT.top));
 
-/** Up by one trial at the time that it took. */
+/** A step curve that rises by one trial at each gap. */
 function curve(gapsMs: readonly number[]): string {
   const sorted = gapsMs.toSorted((left, right) => left - right);
   return `M${x(0)},${y(0)}${sorted.map((ms, at) => `H${x(ms)}V${y((at + 1) / sorted.length)}`).join('')}`;

@@ -5,7 +5,7 @@ import { History, type SeenRun } from './history.ts';
 const DONE: SeenRun = { state: 'succeeded', attempts: 1, outcome: 'hello' };
 const RUNNING: SeenRun = { state: 'running', attempts: 1, outcome: null };
 
-/** A run that was accepted at 10, and who saw what of it from when to when. */
+/** The history of one run that was accepted at time 10. Each read has its start, its end and what it returned. */
 function historyOf(...seen: readonly (readonly [from: number, to: number, run: SeenRun | null])[]): History {
   const history = new History();
   history.accepted.push({ key: 'k', runId: 'run1', via: 'node-1', endedAtMs: 10 });
@@ -22,7 +22,7 @@ test('a run that is seen on its way, and by several at once, breaks nothing', ()
     broken(historyOf([11, 12, RUNNING], [13, 14, waiting], [15, 16, again], [17, 18, DONE])),
     [],
   );
-  // Who asked before the others had their answer may see less.
+  // A read that overlaps another may return an earlier state.
   assert.deepEqual(broken(historyOf([11, 20, DONE], [12, 21, RUNNING], [22, 23, DONE])), []);
   assert.deepEqual(broken(historyOf([9, 12, null], [13, 14, DONE])), []);
 });

@@ -1,12 +1,12 @@
 /**
- * What clients did and saw, and what of it can't be. Each run is an object of its own whose life only goes forward, so a
- * history is linearizable exactly when, for each run, nobody sees less than what was seen, or acknowledged, before he
- * asked (Herlihy & Wing 1990, section 3.3: linearizability is local). Pure.
+ * Records the clients' operations and checks them. Each run is a separate object whose state only advances. A history
+ * is therefore linearizable exactly when no read of a run returns an earlier state than one that was read or
+ * acknowledged before that read began (Herlihy & Wing 1990, section 3.3: linearizability is local). Pure.
  */
 import { isTerminal, type RunState } from '../../protocols/schema/run.ts';
 import { Violation } from '../simulation/checker.ts';
 
-/** A submission that was answered with a run. Times are ms of one monotonic clock. */
+/** An accepted submission. All times are in ms on one monotonic clock. */
 export interface Acceptance {
   readonly key: string;
   readonly runId: string;
@@ -14,20 +14,20 @@ export interface Acceptance {
   readonly endedAtMs: number;
 }
 
-/** A question for a run that was answered. */
+/** A completed read of a run. */
 export interface Sight {
   readonly runId: string;
   readonly via: string;
   readonly beganAtMs: number;
   readonly endedAtMs: number;
-  /** Null: there is no such run. */
+  /** Null if the node reported that the run does not exist. */
   readonly run: SeenRun | null;
 }
 
 export interface SeenRun {
   readonly state: RunState;
   readonly attempts: number;
-  /** What is recorded of its end; null while it isn't over. */
+  /** The recorded result, or null while the run is unfinished. */
   readonly outcome: string | null;
 }
 
@@ -37,7 +37,7 @@ export class History {
 
   violations(): Violation[] {
     const sights = Map.groupBy(this.sights, ({ runId }) => runId);
-    // Of a run that was accepted again, by the same key, the first time counts.
+    // If a run was accepted several times with the same key, the first acceptance counts.
     const first = new Map(this.accepted.toReversed().map((acceptance) => [acceptance.runId, acceptance]));
     return [
       ...this.#keysOfSeveralRuns(),
@@ -56,14 +56,14 @@ export class History {
   }
 }
 
-/** How far a run had come. `queued` stands behind the attempt that came to nothing. */
+/** Orders the states of a run. `queued` ranks after the attempt that was abandoned. */
 function progressOf(run: SeenRun | null): number {
   if (run === null) return -1;
   if (isTerminal(run)) return Number.POSITIVE_INFINITY;
   return 3 * run.attempts + (run.state === 'assigned' ? 0 : run.state === 'running' ? 1 : 2);
 }
 
-/** At most one a run: the first. */
+/** Returns the first stale read of the run, if there is one. */
 function wentBack(accepted: Acceptance, sights: readonly Sight[]): Violation[] {
   const known = [
     { endedAtMs: accepted.endedAtMs, progress: 0, says: `${accepted.via} accepted it` },
@@ -99,7 +99,7 @@ function results(sights: readonly Sight[]): Violation[] {
   return [new Violation('one result a run', `${first.runId}: ${[...outcomes].join(' and ')}`)];
 }
 
-/** By what was seen last, long after peace was made. */
+/** Checks the last read, which happens well after the faults have ended. */
 function ending({ runId }: Acceptance, sights: readonly Sight[]): Violation[] {
   const last = sights.toSorted((left, right) => left.beganAtMs - right.beganAtMs).at(-1);
   if (last === undefined)

@@ -1,15 +1,15 @@
 /**
- * Real daemons through an operator's bad days, while clients write and read by REST; then what the clients saw is
- * checked, and printed is how long no write was accepted:
+ * Injects faults into real daemons while clients write and read through REST. It then checks the clients' history and
+ * prints how long writes were unavailable:
  *
  *     npm run gauntlet -- --trials 20 --nodes 3,5 --only kill,rolling,pause,cut,disk,power
  *
- * --seed S       what is left to chance; the daemons' own timing is not repeated
- * --results FILE adds these trials to those in that file, and prints them all
- * --svg FILE     draws how long it took, for kills, cut links and planned stops
+ *     --seed S         seeds the random choices, but the daemons' own timing is not reproducible
+ *     --results FILE   appends these trials to the file, and prints all trials in it
+ *     --svg FILE       plots the outages for kills, cut links and planned stops
  *
- * Ends with 1 when something broke a promise; logs and history are kept then. No link, mount or process is left,
- * however it ends. Only root can play cut, disk and power; what a machine can't play is left out.
+ * After a violation it keeps the logs and the history, and exits with 1. However it exits, it leaves no link, mount or
+ * process behind. The scenarios cut, disk and power need root. Scenarios that the machine cannot run are skipped.
  */
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -25,11 +25,11 @@ import { isApart, moveApart } from './networks.ts';
 import { type Result, Results } from './results.ts';
 import { SCENARIOS, type Scenario, type ScenarioName, type Stage, untilHealthy } from './scenarios.ts';
 
-/** After so many trials there is peace, and the history is checked. A cluster remembers 10,000 runs. */
+/** The number of trials after which faults stop and the history is checked. A cluster retains 10,000 runs. */
 const ROUND = 25;
-/** All nodes vote, as by default. */
+/** At these sizes, all nodes are voters by default. */
 const SIZES: readonly number[] = [3, 5];
-/** Faults shall meet the cluster at any moment between two heartbeats. */
+/** A random pause before each fault lets it strike at any point between two heartbeats. */
 const LONGEST_PEACE_MS = 300;
 
 const { values } = parseArgs({
@@ -71,7 +71,7 @@ let current = new AsyncDisposableStack();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => void current.disposeAsync().finally(() => process.exit(130)));
 
-/** Up to `count` trials, fewer where the cluster doesn't mend itself, and what their history says. */
+/** Runs `count` trials, or fewer if the cluster does not recover, and checks their history. */
 async function playRound(
   { cluster, trial }: Stage,
   count: number,
@@ -122,12 +122,12 @@ async function play(scenario: ScenarioName, nodes: number): Promise<void> {
     const round = await playRound(stage, count, `${seed}-${played}`, random);
     results.add({ scenario, nodes, ...round });
     if (round.faults > 0) process.exitCode = 1;
-    // What is broken stays so.
+    // The cluster did not recover, so further trials are pointless.
     if (round.gapsMs.length < count) return;
   }
 }
 
-/** Why it can't be played on this machine, or null. */
+/** Returns why this machine cannot run the scenario, or null if it can. */
 async function obstacleTo({ tryOut }: Scenario): Promise<string | null> {
   if (tryOut === null) return null;
   if (!isApart()) return 'it takes root, `ip`, and a kernel that gives namespaces';

@@ -1,15 +1,15 @@
 /**
- * Machines of their own, as far as the network goes. Each node has a network namespace with two links: one to the other
- * nodes, one to the clients. A link that is taken down breaks no connection: who is behind it falls silent.
+ * Gives each node a network namespace with two links: one to the other nodes and one to the clients. Taking a link
+ * down resets no connection, so the node just stops responding.
  *
- * Call `moveApart` first: all of this, and what is mounted, is then in namespaces of this process, so that the kernel
- * removes it with the last process that is left, however this one ends. Never call the rest where `isApart` is false:
- * it would change the network of the machine.
+ * Call `enterNamespaces` first. All links and mounts then live in this process's namespaces, and the kernel removes
+ * them with the last process, however this one exits. Never use the rest while `isInNamespaces` is false, because it
+ * would change the host's network.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 
-/** Kept free for tests of networks (RFC 2544). */
+/** This range is reserved for network tests (RFC 2544). */
 const MESH = '198.18.0';
 const DOORS = '198.18.1';
 const NAMES = '/run/netns';
@@ -17,7 +17,7 @@ const MARK = 'GAUNTLET_IS_APART';
 
 export const isApart = (): boolean => process.env[MARK] !== undefined;
 
-/** Starts this process anew, in namespaces of its own, where it can: who isn't root, or lacks `ip`, stays. */
+/** Re-executes this process in new network and mount namespaces. Does nothing without root or `ip`. */
 export function moveApart(): void {
   if (isApart()) {
     ip('link set lo up');
@@ -52,7 +52,7 @@ export class Networks implements Disposable {
     }
   }
 
-  /** What starts a program there. */
+  /** The command prefix that runs a program in the node's namespace. */
   command(node: number): readonly string[] {
     return ['nsenter', `--net=${NAMES}/${nameOf(node)}`];
   }
@@ -62,7 +62,7 @@ export class Networks implements Disposable {
     return ['--listen', `/ip4/${MESH}.${node + 1}/tcp/8300`, '--rest', door];
   }
 
-  /** From the other nodes; clients still reach it. */
+  /** Disconnects the node from the other nodes. Clients can still reach it. */
   cut(node: number): void {
     ip(`link set mesh-${node} down`);
   }

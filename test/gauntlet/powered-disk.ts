@@ -1,7 +1,7 @@
 /**
- * A disk that can lose its power: a file system in an image. What a program has written, and not synced, is in the
- * kernel's memory and not yet in the image; so a copy of the image, taken when the program was killed, is what a machine
- * finds that comes back: its journal is played again, and what wasn't synced is gone or torn. Only root can mount it.
+ * Simulates a power cut with a file system in an image file. Unsynced writes are in the page cache and not yet in the
+ * image. A copy of the image, taken after the writer is killed, is therefore what a rebooted machine would find: the
+ * journal is replayed, and unsynced data is lost or torn. Mounting needs root.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-/** Seconds for which the file system may keep back what nobody syncs; else it writes it after five. */
+/** The ext4 commit interval in seconds. By default, unsynced data would be written after five. */
 const LAZINESS = 300;
 
 export class PoweredDisk implements AsyncDisposable {
@@ -41,12 +41,12 @@ export class PoweredDisk implements AsyncDisposable {
     return join(this.#directory, `image-${this.#images}`);
   }
 
-  /** Call when all that wrote there was killed. */
+  /** Call this only after every process that writes to the disk has been killed. */
   async cutPower(): Promise<void> {
     const before = this.#image;
     this.#images += 1;
     await run('cp', ['--sparse=always', before, this.#image]);
-    // Lazily: programs of the dead daemon may still stand in there.
+    // The unmount is lazy, because programs of the killed daemon may still use the file system.
     await run('umount', ['--lazy', this.path]);
     await rm(before);
     await this.#mount();

@@ -1,4 +1,4 @@
-/** What came of the trials: kept in a file, where a long measurement is made in parts, and printed. */
+/** Collects and prints the results of trials. A file lets a long measurement be made in several parts. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { quantile } from '../bench/statistics.ts';
 import { SCENARIOS, type ScenarioName } from './scenarios.ts';
@@ -6,12 +6,12 @@ import { SCENARIOS, type ScenarioName } from './scenarios.ts';
 export interface Result {
   readonly scenario: ScenarioName;
   readonly nodes: number;
-  /** Accepted, and looked at. */
+  /** The number of runs that were accepted and checked. */
   readonly runs: number;
   readonly reads: number;
-  /** What broke a promise, or didn't mend itself. */
+  /** The number of violations, including failures to recover. */
   readonly faults: number;
-  /** Of each trial: how long no write was accepted, ms. */
+  /** The longest time without an accepted write in each trial. */
   readonly gapsMs: readonly number[];
 }
 
@@ -19,7 +19,7 @@ export class Results {
   readonly #file: string | null;
   readonly #all: Result[];
 
-  /** @param file of lines of JSON, which this goes on with; null: none */
+  /** @param file a JSON Lines file to load and append to, or null for none */
   constructor(file: string | null) {
     this.#file = file;
     const lines = file !== null && existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
@@ -31,7 +31,7 @@ export class Results {
     if (this.#file !== null) appendFileSync(this.#file, `${JSON.stringify(result)}\n`);
   }
 
-  /** One for each scenario and size. */
+  /** One result per scenario and cluster size. */
   get merged(): Result[] {
     const groups = Map.groupBy(this.#all, ({ scenario, nodes }) => `${scenario} ${nodes}`);
     return [...groups.values()].flatMap((parts) => {

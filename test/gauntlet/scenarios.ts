@@ -1,4 +1,4 @@
-/** An operator's bad days. Each builds its cluster, and plays one fault with its end as often as it is asked to. */
+/** The fault scenarios. Each builds a cluster, and each of its trials injects one fault and then repairs it. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { appendFile, rm } from 'node:fs/promises';
@@ -14,28 +14,28 @@ import { PoweredDisk } from './powered-disk.ts';
 
 export interface Stage {
   readonly cluster: TestCluster;
-  /** @returns for how long no write was accepted, ms */
+  /** Returns the longest time without an accepted write, in ms. */
   readonly trial: (clients: Clients, random: Prng) => Promise<number>;
 }
 
 export interface Scenario {
   readonly title: string;
-  /** Makes what not every machine can make, to see whether it can be played. */
+  /** Creates a sample of the privileged resource that the scenario needs, to check that this machine can run it. */
   readonly tryOut: (() => Disposable | AsyncDisposable | Promise<AsyncDisposable>) | null;
-  /** @param stack stops what was built, in reverse order */
+  /** @param stack disposes of the cluster and its resources in reverse order */
   readonly build: (size: number, stack: AsyncDisposableStack) => Promise<Stage>;
 }
 
-/** For so long at most a master stays away after there is another one. */
+/** The longest time that the old master stays unavailable after a new one is elected. */
 const LONGEST_ABSENCE_MS = 3000;
 const CALM_MS = 100;
 const MIB = 1024 ** 2;
 const DISK_MIB = 256;
 const SMALLEST_DISK_MIB = 16;
-/** How soon room that is given up on a full disk is taken. */
+/** The interval at which the filler tries to take space that was freed on the full disk. */
 const GREED_MS = 20;
 
-/** Programs end with this process, however that ends. */
+/** Kills a daemon when this process exits for any reason. */
 const WITH_US = ['setpriv', '--pdeathsig', 'KILL'];
 const LEASH = spawnSync('env', [...WITH_US, 'true']).status === 0 ? WITH_US : [];
 
@@ -65,7 +65,7 @@ async function masterAndOthers(cluster: TestCluster): Promise<[DaemonProcess, re
   return [master, cluster.nodes.filter((node) => node !== master)];
 }
 
-/** What to compare the others with: so long it takes anyway from one write to the next. */
+/** The baseline: the gap between writes without any fault. */
 const calm: Scenario = {
   title: 'nothing happens, for as long as a kill takes',
   tryOut: null,
@@ -96,7 +96,7 @@ const kill: Scenario = {
   },
 };
 
-/** As `docs/compatibility.md` says: one node after the other, the master last. */
+/** Restarts the nodes one at a time, the master last, as `docs/compatibility.md` describes. */
 const rolling: Scenario = {
   title: 'rolling restart; planned stop of the master',
   tryOut: null,
@@ -178,13 +178,15 @@ const disk: Scenario = {
   },
 };
 
-/** Takes all the room that there is, and what is given up for the log, and gives it back in the end. */
+/**
+ * Fills the disk, including the ballast that the node frees for its log, until `enough` aborts. Then frees the space.
+ */
 async function fill(file: string, enough: AbortSignal): Promise<void> {
   while (!enough.aborted) await appendFile(file, Buffer.alloc(MIB)).catch(() => sleep(GREED_MS));
   await rm(file);
 }
 
-/** Of the master alone, or of all nodes at once. */
+/** Cuts the power of either the master or all nodes at once. */
 const power: Scenario = {
   title: 'power cut of the master, or of all nodes',
   tryOut: () => PoweredDisk.create(SMALLEST_DISK_MIB),
@@ -212,10 +214,10 @@ export const SCENARIOS = { calm, kill, rolling, pause, cut, disk, power } as con
 >;
 export type ScenarioName = keyof typeof SCENARIOS;
 
-/** Entries that a member may lack while others write. */
+/** The number of entries by which a healthy member may lag under load. */
 const USUAL_LAG = 20;
 
-/** All members are there again and up to date, and no run waits. */
+/** Waits until all members are alive and caught up, and the queue is empty. */
 export const untilHealthy = (cluster: TestCluster): Promise<unknown> =>
   eventually('a healthy cluster', async () => {
     const { status, json } = await cluster.first.get('/cluster');

@@ -1,4 +1,7 @@
-/** Real daemons under attack by a stranger and by a member that turned: after each attack all is well with the others. */
+/**
+ * Attacks real daemons as an unauthenticated peer and as a compromised member, and checks their health after each
+ * attack.
+ */
 import { test } from 'node:test';
 import { ATTACKS } from './attacks.ts';
 import { assertWell, prepare } from './battlefield.ts';

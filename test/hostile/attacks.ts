@@ -1,4 +1,4 @@
-/** What a hostile peer does to a cluster: each attack by itself, for the test that looks what is left of it, and the benchmark. */
+/** The attacks of a hostile peer. `attacks.test.ts` and `bench/hostile.ts` run each one separately. */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
@@ -26,13 +26,13 @@ import { HostilePeer } from './hostile-peer.ts';
 
 export interface Battlefield {
   readonly cluster: TestCluster;
-  /** The daemons that are to go on. */
+  /** The honest daemons, which must keep working. */
   readonly nodes: readonly DaemonProcess[];
   readonly clusterId: string;
-  /** Of a task, and of a run that is over. */
+  /** The ids of an existing task and of a finished run. */
   readonly taskId: string;
   readonly runId: string;
-  /** A member that turned. */
+  /** A compromised member. */
   readonly traitor: HostilePeer;
 }
 
@@ -54,7 +54,7 @@ const PROTOCOLS = [
 ];
 const ABSURD = Number.MAX_SAFE_INTEGER;
 
-/** Noise, a length that never comes, a frame that is cut off, and one that is no message. */
+/** Random bytes, an unterminated length prefix, a truncated frame, and frames that are not valid messages. */
 const GARBAGE: readonly Uint8Array[] = [
   randomBytes(50_000),
   Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 0xff),
@@ -63,7 +63,7 @@ const GARBAGE: readonly Uint8Array[] = [
   frame(encodeCbor([])),
 ];
 
-/** The same to all nodes at once, over a connection of its own to each. */
+/** Runs the attack against all nodes concurrently, on a new connection to each. */
 async function everywhere(
   nodes: readonly DaemonProcess[],
   peer: HostilePeer,
@@ -88,7 +88,7 @@ const garbage = (nodes: readonly DaemonProcess[], peer: HostilePeer): Promise<vo
     ),
   );
 
-/** Each request, with some of its bytes changed. */
+/** Random valid requests, each with a few corrupted bytes. */
 function mutatedRequests(count: number): Uint8Array[] {
   return fc.sample(arbitraryOf(ControlRequest), { numRuns: count, seed: 8 }).map((request, index) => {
     const bytes = Uint8Array.from(encodeCbor(request));
@@ -193,7 +193,7 @@ function http({ nodes, traitor }: Battlefield): Promise<void> {
   });
 }
 
-/** Until the cluster listens: gossip has its streams a moment after the connection. */
+/** Publishes the messages once the gossip streams exist, which is shortly after connecting. */
 async function gossip(
   field: Battlefield,
   messages: readonly [topic: string, bytes: Uint8Array][],
@@ -253,7 +253,7 @@ const flood = ({ traitor, clusterId }: Battlefield): [string, Uint8Array][] =>
     encodeCbor(noticeOf(traitor.id, { sequence: 1000 + sequence })),
   ]);
 
-/** Many streams, each in the middle of a large frame. */
+/** Opens many streams, and stalls each in the middle of a large frame. */
 const halfFrames = ({ nodes, traitor }: Battlefield): Promise<void> =>
   everywhere(nodes, traitor, async (connection) => {
     const half = Buffer.concat([Uint8Array.of(0x80, 0x80, 0x80, 0x04), new Uint8Array(100_000)]);
@@ -263,11 +263,11 @@ const halfFrames = ({ nodes, traitor }: Battlefield): Promise<void> =>
         if (stream?.status === 'open') stream.send(half);
       }),
     );
-    // Behind them, so that they have come.
+    // This round trip ensures that the partial frames have arrived.
     await traitor.call(connection, { type: 'nothing' });
   });
 
-/** Sockets that say nothing, and strangers of ever new ids, more than there are places. */
+/** Exceeds the connection limit with idle sockets and with unauthenticated peers under new ids. */
 async function connections({ nodes }: Battlefield): Promise<void> {
   const [node] = nodes;
   assert.ok(node);
@@ -285,7 +285,7 @@ async function connections({ nodes }: Battlefield): Promise<void> {
         for (let count = 0; count < 12; count += 1) await stranger.dial(node).catch(() => {});
       }),
     );
-    // Who may come in, comes in, though all of them are at its address.
+    // An authorized peer still connects, although it has the same address as the attackers.
     await eventually('the cluster is inspected', () => node.inspect());
   } finally {
     for (const socket of sockets) socket.destroy();
@@ -306,14 +306,14 @@ async function wrongProofs({ nodes }: Battlefield): Promise<void> {
     );
     await eventually('the cluster is inspected', () => node.inspect());
     const told = node.logs.slice(before);
-    // One at once, and one in ten seconds for all of them.
+    // The warning is logged once immediately, and then once per ten seconds for all peers together.
     assert.ok(told.split('wrong join token').length <= 4, told);
   } finally {
     await Promise.all(strangers.map((stranger) => stranger[Symbol.asyncDispose]()));
   }
 }
 
-/** The dialler's half of a proof (`protocols/proof`), up to what it shows, which is guessed; it doesn't wait for the verdict. */
+/** Plays the dialler's side of `protocols/proof` with a random proof, and does not wait for the verdict. */
 async function wrongProof(stranger: HostilePeer, node: DaemonProcess): Promise<void> {
   try {
     const connection = await stranger.dial(node);
@@ -326,7 +326,7 @@ async function wrongProof(stranger: HostilePeer, node: DaemonProcess): Promise<v
     await writeFrame(stream, encodeCbor({ proof: randomBytes(64) }));
     connection.abort(new Error('the next one'));
   } catch {
-    // It was turned away.
+    // The node refused the connection or the stream.
   }
 }
 

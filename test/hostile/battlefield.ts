@@ -1,4 +1,4 @@
-/** A cluster of three daemons and a traitor, and whether all is well with it. */
+/** Sets up three daemons and a compromised member, and checks the cluster's health. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { NODE, SQUARES } from '../cluster/programs.ts';
@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 import type { Battlefield } from './attacks.ts';
 import { HostilePeer } from './hostile-peer.ts';
 
-/** A daemon takes a fifth of it. */
+/** A daemon normally uses a fifth of this. */
 const MAX_RESIDENT_MIB = 1024;
 const SUM_OF_100 = '328350\n';
 
@@ -24,7 +24,7 @@ export async function prepare(
   return { cluster, nodes, clusterId, taskId, runId, traitor };
 }
 
-/** The id of a run that went well. */
+/** Retries until a run succeeds, and returns its id. */
 async function runOnce(node: DaemonProcess): Promise<string> {
   return eventually('a run', async () => {
     const body = { function_name: 'squares', parameters: { input_size: 100 } };
@@ -35,7 +35,9 @@ async function runOnce(node: DaemonProcess): Promise<string> {
   });
 }
 
-/** No process ended or grew, the three have a master and vote, and a run that is asked of each of them works. */
+/**
+ * Asserts that all three daemons are alive, within the memory bound, voting under one master, and able to serve a run.
+ */
 export async function assertWell({ nodes, traitor, cluster }: Battlefield): Promise<void> {
   for (const node of nodes) assert.ok(node.isUp, `${node.name} has ended:\n${node.logs.slice(-4000)}`);
   await eventually('a master that all know, and three voters', async () => {

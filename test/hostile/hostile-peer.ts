@@ -1,6 +1,6 @@
 /**
- * A peer that means harm: written on libp2p, it sends what no daemon would. It is a stranger, or a genuine member: a
- * daemon that joined with the right token and whose key then fell into wrong hands.
+ * A hostile libp2p peer that sends what no daemon would. It is either unauthenticated, or uses the stolen key of a
+ * daemon that joined with a valid token.
  */
 import { join } from 'node:path';
 import { type GossipSub, gossipsub } from '@chainsafe/libp2p-gossipsub';
@@ -21,10 +21,10 @@ import { writeFrame } from '../../protocols/wire/writer.ts';
 import type { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { HANG_MS } from '../support/eventually.ts';
 
-/** Some streams are left open on purpose: it is not waited for their end. */
+/** Bounds the wait for a stream to close, because some are left open on purpose. */
 const PATIENCE_MS = 2_000;
 
-/** What came back: a message, or that the stream was thrown away. */
+/** The response, or null if the stream was reset. */
 export type Reply = { readonly type: string; readonly code?: string } | null;
 
 export class HostilePeer implements AsyncDisposable {
@@ -38,7 +38,7 @@ export class HostilePeer implements AsyncDisposable {
     return HostilePeer.#with(await generateKeyPair('Ed25519'));
   }
 
-  /** Joins as a daemon does, and goes on as somebody else with its key. */
+  /** Joins a real daemon, kills it, and takes over its key. */
   static async member(cluster: TestCluster): Promise<HostilePeer> {
     const daemon = await cluster.join();
     await daemon.kill('SIGKILL');
@@ -52,7 +52,7 @@ export class HostilePeer implements AsyncDisposable {
       transports: [tcp()],
       connectionEncrypters: [noise()],
       streamMuxers: [yamux({ maxInboundStreams: 4096, maxOutboundStreams: 4096, maxEarlyStreams: 4096 })],
-      // A busy machine shakes hands for longer than the usual three seconds.
+      // On a loaded machine, a handshake can exceed the usual three seconds.
       connectionManager: { reconnectRetries: 0, addressDialTimeout: HANG_MS, dialTimeout: HANG_MS },
       services: {
         identify: identify(),
@@ -66,7 +66,7 @@ export class HostilePeer implements AsyncDisposable {
     return this.host.peerId.toString();
   }
 
-  /** A connection of its own, however many there are. */
+  /** Always opens a new connection. */
   dial(node: DaemonProcess): Promise<Connection> {
     return this.host.dial(multiaddr(node.mesh), { force: true });
   }
@@ -75,7 +75,9 @@ export class HostilePeer implements AsyncDisposable {
     return connection.newStream(protocol, { signal: AbortSignal.timeout(10_000), maxOutboundStreams: 4096 });
   }
 
-  /** Sends bytes as they are, and says no more; resolves when the other end has had enough of it, or soon. */
+  /**
+   * Sends raw bytes and half-closes the stream. Resolves when the peer responds or closes, or after a short timeout.
+   */
   async send(connection: Connection, protocol: string, bytes: Uint8Array): Promise<void> {
     const stream = await this.open(connection, protocol).catch(() => null);
     if (stream === null) return;
@@ -90,12 +92,12 @@ export class HostilePeer implements AsyncDisposable {
       await stream.close({ signal: AbortSignal.timeout(PATIENCE_MS) });
       if (stream.status === 'open' || stream.status === 'closing') await over;
     } catch {
-      // It was thrown away meanwhile.
+      // The peer has reset the stream.
     }
     if (stream.status === 'open') stream.abort(new Error('that was all'));
   }
 
-  /** One message, which need not be one, and its answer. */
+  /** Sends one message, which may be invalid, and returns the response. */
   async ask(connection: Connection, protocol: string, message: unknown): Promise<Reply> {
     try {
       const stream = await this.open(connection, protocol);

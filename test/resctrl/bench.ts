@@ -1,39 +1,39 @@
-/** The ground that a conformance test stands on: groups of its own, processes of its own, and everything put back. */
+/** The fixture of a conformance test. It creates its own groups and processes, and restores everything afterwards. */
 import { ResctrlError, type ResctrlFs, readIfThere } from '../../node/llc/resctrl/port.ts';
 import { type ResctrlTopology, readResctrlTopology } from '../../node/llc/resctrl/resctrl-topology.ts';
 
 export interface Subject extends AsyncDisposable {
   readonly fs: ResctrlFs;
-  /** A process that waits, in the root group. */
+  /** Starts an idle process in the root group. */
   spawn(): Promise<SubjectProcess>;
-  /** Waits a little, or does what makes RMIDs clean. */
+  /** Waits briefly for RMIDs to leave limbo, or frees them directly. */
   waitForRmids(): Promise<void>;
 }
 
 export interface SubjectProcess {
   readonly pid: number;
-  /** The pid of a child that waits too. */
+  /** Forks an idle child and returns its pid. */
   fork(): Promise<number>;
-  /** Ends it and its children, and returns when they are gone. */
+  /** Kills the process and its children, and resolves when they have exited. */
   end(): Promise<void>;
 }
 
 export type OpenSubject = () => Promise<Subject>;
 
-/** Groups that begin so are ours to remove, whoever left them. */
+/** The tests remove every group with this prefix, including those left by an earlier run. */
 export const GROUP_PREFIX = 'fsched-conformance-';
 
-/** An RMID is clean when its lines have left the cache; on a quiet machine that takes a while. */
+/** An RMID leaves limbo once its lines are evicted from the cache, which is slow on an idle machine. */
 const RMID_ATTEMPTS = 60;
 
 export class Bench implements AsyncDisposable {
   readonly fs: ResctrlFs;
   readonly topology: ResctrlTopology;
-  /** All ways. */
+  /** The mask of all ways. */
   readonly fullMask: number;
   /** Whether masks may have gaps. */
   readonly sparseMasks: boolean;
-  /** Groups that can be monitored at once, with the root group; 0 without monitoring. */
+  /** The number of groups that can be monitored at once, including the root group. It is 0 without monitoring. */
   readonly rmids: number;
   readonly #subject: Subject;
   readonly #processes: SubjectProcess[] = [];
@@ -63,7 +63,7 @@ export class Bench implements AsyncDisposable {
     return new Bench(subject, topology.value, {
       rootSchemata: await fs.read('schemata'),
       fullMask: Number.parseInt(await fs.read(`${info}/cbm_mask`), 16),
-      // Kernels that don't tell allow gaps on AMD only, which alone has no minimum.
+      // Kernels without this file allow gaps only on AMD, which is recognized by its minimum of 0 bits.
       sparseMasks: sparse === null ? (await fs.read(`${info}/min_cbm_bits`)) === '0\n' : sparse === '1\n',
       rmids: Number((await readIfThere(fs, 'info/L3_MON/num_rmids')) ?? 0),
     });
@@ -77,7 +77,7 @@ export class Bench implements AsyncDisposable {
     return this.topology.domains[0]?.id ?? 0;
   }
 
-  /** A new group of this name, once there is an RMID for it. Its path. */
+  /** Creates a group, waiting for a free RMID if necessary, and returns its path. */
   async group(name: string): Promise<string> {
     const path = GROUP_PREFIX + name;
     await this.mkdir(path);
@@ -99,7 +99,7 @@ export class Bench implements AsyncDisposable {
     return child;
   }
 
-  /** Control groups beside the root group, ours and others'. */
+  /** Lists all control groups except the root group, including those of other programs. */
   async groups(): Promise<string[]> {
     const files = [
       'cpus',
@@ -115,7 +115,7 @@ export class Bench implements AsyncDisposable {
     const names = await this.fs.list('');
     const groups: string[] = [];
     for (const name of names.filter((other) => !files.includes(other))) {
-      // Newer kernels have more files in the root directory; only groups have files themselves.
+      // Newer kernels have more files in the root directory, so count only the entries that are directories.
       if ((await refusal(this.fs.list(name))) === null) groups.push(name);
     }
     return groups;
@@ -151,7 +151,7 @@ export async function removeOurGroups(fs: ResctrlFs): Promise<void> {
   }
 }
 
-/** What it was refused with; null when it was done. */
+/** Returns the error with which `work` was rejected, or null if it succeeded. */
 export async function refusal(work: Promise<unknown>): Promise<ResctrlError | null> {
   try {
     await work;

@@ -1,7 +1,6 @@
 /**
- * What the daemon relies on in a resctrl filesystem, whichever it is: runs on the emulator with every test run, and
- * on a real mount by `node --import tsx test/resctrl/main.ts`. Works in groups of its own and puts back what it
- * changes.
+ * Checks the resctrl behaviour that the daemon relies on. Every test run checks the emulator, and `node --import tsx
+ * test/resctrl/main.ts` checks a real mount. The tests use their own groups and undo their changes.
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -91,7 +90,7 @@ async function holdsMasks(bench: Bench): Promise<void> {
       }
     }
   }
-  // What the kernel writes, padded as it is, can be written back.
+  // The kernel accepts its own padded output as input.
   await fs.write(`${group}/schemata`, formatSchemata(before));
   assert.deepEqual(parseSchemata(await fs.read(`${group}/schemata`)), before);
 }
@@ -149,7 +148,7 @@ async function refusesOverlap(bench: Bench): Promise<void> {
   }
 }
 
-/** The only one that changes the root group; it gets its ways back whatever happens. */
+/** This is the only test that changes the root group. The fixture restores its ways even after a failure. */
 async function keepsOthersOut(bench: Bench, test: TestContext): Promise<void> {
   const { fs, topology } = bench;
   const usable = lowestRun(without(bench.fullMask, topology.shareableBits));
@@ -188,9 +187,9 @@ async function movesThreads(bench: Bench): Promise<void> {
   assert.ok(!(await bench.tids('')).includes(parent.pid));
   const child = await parent.fork();
   assert.deepEqual((await bench.tids(first)).sort(ascending), [parent.pid, child].sort(ascending));
-  // Who was forked before stays where it was.
+  // A child that was forked before the move stays in its group.
   assert.ok((await bench.tids('')).includes(before));
-  // The newline isn't needed here.
+  // The tasks file needs no trailing newline.
   await fs.write(`${second}/tasks`, String(parent.pid));
   assert.deepEqual(await bench.tids(first), [child]);
   assert.deepEqual(await bench.tids(second), [parent.pid]);
@@ -224,7 +223,7 @@ async function permitsTopOnly(bench: Bench): Promise<void> {
   const group = await bench.group('top');
   assert.equal((await refusal(fs.mkdir(group)))?.code, 'EEXIST');
   assert.equal((await refusal(fs.mkdir(`${group}/below`)))?.code, 'EPERM');
-  // Since some version between 6.12 and 7.3 the latter.
+  // The error changed to ENODEV in some kernel between 6.12 and 7.3.
   assert.ok(['EPERM', 'ENODEV'].includes((await refusal(fs.mkdir('info/below')))?.code ?? ''));
   assert.equal((await refusal(fs.rmdir('info')))?.code, 'EPERM');
   assert.equal((await refusal(fs.rmdir(`${group}/tasks`)))?.code, 'ENOTDIR');

@@ -1,4 +1,4 @@
-/** A directory that a kernel on paper keeps as the real one keeps its mount, for the real adapter and its lock. */
+/** Mirrors the emulated kernel in a real directory, to test the real adapter and its lock. */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ export class KernelDirectory implements ResctrlFs {
     return directory;
   }
 
-  /** What isn't there the real adapter finds out. */
+  /** A missing file is left for the real adapter to report. */
   async read(path: string): Promise<string> {
     const text = await nullIf(['ENOENT', 'ENOTDIR', 'EISDIR'], this.#kernel.read(path));
     if (text !== null) await writeFile(join(this.#root, path), text);
@@ -43,7 +43,7 @@ export class KernelDirectory implements ResctrlFs {
     await this.#fill(path);
   }
 
-  /** The kernel takes the files along. */
+  /** The real kernel removes a group's files together with its directory. */
   async rmdir(path: string): Promise<void> {
     await this.#kernel.rmdir(path);
     const directory = join(this.#root, path);

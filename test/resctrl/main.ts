@@ -1,8 +1,10 @@
 /**
- * node --import tsx test/resctrl/main.ts [MOUNT POINT]   holds the resctrl of this machine to what the daemon expects
+ * Runs the conformance tests against this machine's resctrl, as root:
  *
- * As root. Works in groups of its own (`fsched-conformance-*`), takes the lock while it does, narrows the root group
- * for a moment if no other program has groups, and leaves everything as it was, also when it is interrupted.
+ *     node --import tsx test/resctrl/main.ts [MOUNT POINT]
+ *
+ * The tests hold the resctrl lock and use their own groups (`fsched-conformance-*`). If no other program has groups,
+ * one test briefly narrows the root group. Everything is restored afterwards, even after an interrupt.
  */
 import { readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,7 +26,7 @@ async function openReal(root: string): Promise<Subject> {
   };
 }
 
-/** Puts everything back without waiting: the process is about to end. */
+/** The handlers restore resctrl synchronously, because the process is about to exit. */
 function restoreOnSignals(root: string): void {
   const schemata = readFileSync(`${root}/schemata`, 'utf8');
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

@@ -1,4 +1,4 @@
-/** A machine on paper: its processes, the emulated kernel on it, and system calls that the daemon never makes. */
+/** A simulated machine: its processes, its emulated kernel, and system calls that the daemon never makes. */
 
 import {
   EmulatedResctrl,
@@ -20,7 +20,7 @@ export function emulate(
   });
 }
 
-/** Processes that exist only on paper. */
+/** A process table without real processes. */
 export class SimulatedProcesses implements ProcessTable {
   readonly #threads = new Map<number, ThreadInfo>();
   #nextTid = 1000;
@@ -43,14 +43,14 @@ export class SimulatedProcesses implements ProcessTable {
     return tid;
   }
 
-  /** Ends one thread; the first thread of a process takes the others with it. */
+  /** Ends one thread. Ending the main thread ends the whole process. */
   exit(tid: number): void {
     for (const thread of [...this.#threads.values()]) {
       if (thread.tid === tid || thread.pid === tid) this.#threads.delete(thread.tid);
     }
   }
 
-  /** Whom the emulator takes to be writing. @default 1 */
+  /** Sets the thread that the emulator treats as the writer, which is 1 at first. */
   actAs(tid: number): void {
     this.#writer = tid;
   }

@@ -1,9 +1,9 @@
-/** Real processes that wait, and fork when they are told to. */
+/** Real idle processes that fork on request. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { SubjectProcess } from './bench.ts';
 
-/** Forks a child for each line that it reads, tells its pid, and takes its children along when it ends. */
+/** Forks a child for each input line and prints its pid. It kills its children when it exits. */
 const PROGRAM = `
 children=
 trap 'kill $children 2>/dev/null' EXIT

@@ -1,4 +1,4 @@
-/** What a transcript itself tells of the machine that it was recorded on. */
+/** Reconstructs the machine that a transcript was recorded on. */
 import assert from 'node:assert/strict';
 import type { EmulatedMachine } from '../../node/llc/emulator/machine.ts';
 import { HABITS, type KernelVersion } from '../../node/llc/emulator/versions.ts';

@@ -1,4 +1,4 @@
-/** Plays a transcript of a real kernel against the emulator and compares every answer. */
+/** Replays a transcript of a real kernel against the emulator and compares every result. */
 import assert from 'node:assert/strict';
 import type { EmulatedResctrl } from '../../node/llc/emulator/emulator.ts';
 import { ResctrlError } from '../../node/llc/resctrl/port.ts';
@@ -15,7 +15,7 @@ export class Replay {
   readonly #isCdp: boolean;
   readonly #infoFiles = new Set<string>();
   readonly #rootNames: string[] = [];
-  /** The process that the transcript moves first, and the one whose threads it moves. */
+  /** The pid that the transcript moves first. `#threaded` is the process whose threads it moves. */
   readonly #firstProcess: number;
   #threaded = 0;
   #lastMade = '';
@@ -28,14 +28,14 @@ export class Replay {
       { machine: machineOf(this.steps), cdp: this.#isCdp, limboMs: Number.POSITIVE_INFINITY },
       {
         processes: this.#processes,
-        // As recorded of a control group, whose monitor groups count nothing then.
+        // The counters return the values recorded for a control group, and 0 for its monitor groups.
         counters: ({ group, domain, counter }) =>
           this.#counted(`${group}/mon_data/mon_L3_${String(domain).padStart(2, '0')}/${counter}`),
       },
     );
     const first = this.steps.find((step) => step.kind === 'command' && step.path === 'g1/tasks');
     assert.ok(first?.kind === 'command');
-    // A thread of the kernel, and a second process of the recorder, are moved by some.
+    // Some transcripts also move a kernel thread and a second process of the recorder.
     this.#processes.fork(1, 2);
     this.#firstProcess = this.#processes.fork(1, Number(first.argument));
     this.#processes.fork(1, this.#firstProcess + 1);
@@ -46,14 +46,14 @@ export class Replay {
     return found?.kind === 'content' ? Number(found.content) : 0;
   }
 
-  /** @throws AssertionError where the emulator answers otherwise than the kernel did */
+  /** @throws AssertionError if the emulator's result differs from the kernel's */
   async play(step: TranscriptStep): Promise<void> {
     switch (step.kind) {
       case 'header':
       case 'flags':
       case 'filesystems':
       case 'cache':
-        return; // The machine was built from these.
+        return; // `machineOf` has already used these steps.
       case 'aside':
         return;
       case 'other-call':
@@ -125,7 +125,7 @@ export class Replay {
   async #content({ path, content }: Step<'content'>): Promise<void> {
     if (content === null) return assert.equal(await errnoOf(this.#emulator.read(path)), 'ENOENT');
     if (path === 'schemata' && this.#rootNames.length > 0) await this.#nothingLeftOut();
-    // The recorder ended its processes before it looked at g2 for the last time.
+    // The recorder killed its processes before it last read g2.
     if (path === 'g2/tasks' && content === '') this.#endAll();
     assert.equal(await this.#emulator.read(path), content);
     if (path.startsWith('info/')) this.#infoFiles.add(path);
@@ -169,7 +169,7 @@ export class Replay {
     }
   }
 
-  /** 0 moves the writer, which ends right after. */
+  /** Writing 0 moves the writer, which exits immediately afterwards. */
   async #write(path: string, text: string): Promise<void> {
     if (!(path.endsWith('tasks') && text === '0\n')) return this.#emulator.write(path, text);
     const writer = this.#processes.fork();
@@ -180,7 +180,7 @@ export class Replay {
     this.#processes.actAs(1);
   }
 
-  /** The shell moved itself, and forked who reads. */
+  /** In the recording, a shell moved itself and then forked the reader. */
   async #writerReads({ path, lines }: Step<'writer-reads'>): Promise<void> {
     const shell = this.#processes.fork();
     this.#processes.actAs(shell);
@@ -224,7 +224,7 @@ export class Replay {
         : Array.from({ length: made }, (_, index) => `mon_groups/r${index + 1}`);
     for (const name of names) await this.#emulator.mkdir(name);
     let refused = await errnoOf(this.#emulator.mkdir(next));
-    // Ids that were in limbo before the recording began could not be had.
+    // RMIDs that were in limbo before the recording began were unavailable to the recorder.
     while (what === 'monitor' && refused === 'ok') {
       await this.#emulator.rmdir(next);
       refused = await errnoOf(this.#emulator.mkdir(next));
@@ -258,7 +258,7 @@ export class Replay {
     return (await this.#emulator.read(path)).split('\n').filter(Boolean).map(Number);
   }
 
-  /** As the recorder wrote it: lines joined by a bar. */
+  /** The recorder joined the lines of the status with `|`. */
   async #lastStatus(): Promise<string> {
     return (await this.#emulator.read('info/last_cmd_status')).trimEnd().replaceAll('\n', '|');
   }

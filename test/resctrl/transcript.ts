@@ -1,6 +1,6 @@
 /**
- * Recorded sessions with the resctrl filesystem of a real kernel, read line by line. Every line must be understood:
- * a transcript that this parser doesn't know entirely is refused.
+ * Parses recorded sessions with the resctrl file system of a real kernel. A transcript with any unknown line is
+ * rejected.
  */
 export type TranscriptStep = { readonly line: number; readonly text: string } & StepKind;
 
@@ -11,14 +11,14 @@ type StepKind =
       readonly vendor: 'intel' | 'amd';
       readonly options: readonly string[];
     }
-  /** Of the mount as a whole, or of the machine: a filesystem that is asked nothing can't answer. */
+  /** A line about the whole mount or the machine, which no file operation can check. */
   | { readonly kind: 'aside' }
-  /** A system call that `ResctrlFs` has no word for: it left the status as it was. */
+  /** A system call that `ResctrlFs` does not offer. It left `last_cmd_status` unchanged. */
   | { readonly kind: 'other-call'; readonly last: string }
   | { readonly kind: 'cpus'; readonly state: 'on' | 'off'; readonly cpus: readonly number[] }
   | { readonly kind: 'listing'; readonly path: string; readonly names: readonly string[] }
   | { readonly kind: 'writer-reads'; readonly path: string; readonly lines: number }
-  /** After the monitor groups were removed, at once; or later, when their ids are clean. */
+  /** Creates a monitor group after all were removed, either immediately or after their RMIDs have left limbo. */
   | { readonly kind: 'refill'; readonly result: string; readonly last: string | null }
   | { readonly kind: 'flags'; readonly flags: readonly string[] }
   | { readonly kind: 'filesystems'; readonly listed: string }
@@ -59,11 +59,11 @@ type StepKind =
   | {
       readonly kind: 'fill';
       readonly what: 'control' | 'monitor';
-      /** Groups made in all: g2 to g`last`, or r1 to r`last`. */
+      /** The number of the last group that was created: g2 to g`made`, or r1 to r`made`. */
       readonly made: number;
       readonly next: string;
       readonly result: string;
-      /** Cut off after some characters where `lastIsWhole` is false. */
+      /** The status, which is truncated if `lastIsWhole` is false. */
       readonly last: string;
       readonly lastIsWhole: boolean;
     }

@@ -1,12 +1,14 @@
 /**
- * npm run simulate:bugs [-- WORDS]
- * Plants each bug of `mutants.ts` (or those whose name has these words) and tells by which seed the simulator finds it.
- * Ends with 1 when it doesn't find one.
+ * Plants each bug of `mutants.ts`, or those whose names contain WORDS, and prints the seed that finds it:
+ *
+ *     npm run simulate:bugs [-- WORDS]
+ *
+ * The exit code is 1 if the simulator misses a bug.
  */
 import { MUTANTS } from './mutants.ts';
 import { Nursery } from './plant.ts';
 
-/** Within so many seeds each has to be found. */
+/** Each bug must be found within this many seeds. */
 const SEEDS = 1000;
 
 const words = process.argv.slice(2).join(' ');

@@ -1,6 +1,6 @@
 /**
- * What must never happen, whatever the weather (Raft, figure 3), seen from outside of the nodes.
- * Everything throws `Violation` at the moment at which it is seen.
+ * Checks Raft's safety properties (Raft paper, figure 3) from outside the nodes. Each check throws a `Violation` as
+ * soon as it fails.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { quorum } from '../../node/consensus/configuration.ts';
@@ -20,7 +20,7 @@ export class Violation extends Error {
 
 interface CommittedRecord {
   readonly entry: Entry;
-  /** Term of the node that first said so. */
+  /** The term of the node that first applied the entry. */
   readonly inTerm: number;
 }
 
@@ -36,7 +36,7 @@ export function sameEntry(a: Entry, b: Entry): boolean {
   return true;
 }
 
-/** What is looked at as it happens, and in between. */
+/** The simulation calls these checks on each event, and `logsMatch` periodically. */
 export interface Checks {
   readonly committedCount: number;
   leads(node: SimNode, term: number): void;
@@ -47,7 +47,9 @@ export interface Checks {
   logsMatch(): void;
 }
 
-/** All that is left where a voter lies: what a running node has applied, it doesn't take back. */
+/**
+ * Checks the only property that survives a lying voter: a running node never replaces an entry that it has applied.
+ */
 export class OwnWordChecker implements Checks {
   readonly #applied = new Map<SimNode, Entry[]>();
 
@@ -87,7 +89,7 @@ export class Checker implements Checks {
   readonly #leaders = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   readonly #committed: CommittedRecord[] = [];
-  /** Commit index of each node that led at its last step, and the term that it led. */
+  /** The term and commit index of each node that was leader at its last step. */
   readonly #commitOfLeader = new Map<SimNode, { readonly term: number; readonly index: number }>();
 
   constructor(nodes: readonly SimNode[]) {
@@ -98,7 +100,7 @@ export class Checker implements Checks {
     return this.#committed.length;
   }
 
-  /** Election safety: at most one leader a term. Leader completeness: it has all that was committed before. */
+  /** Checks election safety (at most one leader per term) and leader completeness (it has every committed entry). */
   leads(node: SimNode, term: number): void {
     const other = this.#leaders.get(term);
     if (other !== undefined && other !== node.id) {
@@ -130,7 +132,7 @@ export class Checker implements Checks {
     }
   }
 
-  /** One vote a term, restarts or not. */
+  /** Checks that a node votes at most once per term, even across restarts. */
   sends(from: NodeId, to: NodeId, message: Message): void {
     if (message.type === 'vote-response' && message.granted && !message.pre)
       this.#vote(from, message.term, to);
@@ -147,7 +149,7 @@ export class Checker implements Checks {
     this.#votes.set(key, candidate);
   }
 
-  /** State machine safety, and that what is committed is on the disks of a majority. */
+  /** Checks state machine safety, and that a committed entry is on the disks of a majority. */
   applies(node: SimNode, entry: Entry): void {
     if (entry.index !== node.applied + 1) {
       throw new Violation('order', `${node.id} applies ${describe(entry)} after ${node.applied}`);
@@ -169,9 +171,9 @@ export class Checker implements Checks {
     if (role === 'leader') {
       const held = this.#nodes.filter((other) => {
         if (!configuration.voters.includes(other.id)) return false;
-        // Behind the beginning of a log is only what was committed before.
+        // Only committed entries are compacted, so a compacted entry counts as stored.
         if (entry.index <= other.disk.base.index) return true;
-        // Who has lost it abstains until it has it again.
+        // A voter that lost the entry to disk damage abstains until it has recovered it.
         if (entry.index <= (other.disk.lost?.index ?? 0)) return true;
         const stored = other.disk.entryAt(entry.index);
         return stored !== undefined && sameEntry(stored, entry);
@@ -201,7 +203,7 @@ export class Checker implements Checks {
     }
   }
 
-  /** An acknowledged proposal stands where its proposer was told. */
+  /** Checks that an acknowledged proposal is committed at the index that its proposer was given. */
   acknowledged(index: number, data: Uint8Array): void {
     const known = this.#committed[index - 1]?.entry;
     if (known?.kind !== 'command' || Buffer.compare(known.data, data) !== 0) {
@@ -212,7 +214,7 @@ export class Checker implements Checks {
     }
   }
 
-  /** Log matching: where two logs agree in one entry they agree in all before it. */
+  /** Checks log matching: if two logs agree on an entry, they agree on all earlier entries. */
   logsMatch(): void {
     const logs = this.#nodes.filter((node) => node.alive);
     for (const node of logs) this.#configurationIsNewest(node);
@@ -221,7 +223,7 @@ export class Checker implements Checks {
     }
   }
 
-  /** Thesis, section 4.1: the configuration in force is the newest in the log, also in the part that it has forgotten. */
+  /** Thesis, section 4.1: the active configuration is the newest one in the log, including its compacted part. */
   #configurationIsNewest(node: SimNode): void {
     const { log } = node.core;
     for (let index = log.lastIndex; index > 0; index--) {

@@ -1,4 +1,4 @@
-/** Proposes commands to whoever leads, and remembers what it was told is committed. */
+/** Proposes commands to leaders, and records which were acknowledged as committed. */
 import type { Entry } from '../../node/consensus/types.ts';
 import type { Checks } from './checker.ts';
 import type { SimNode } from './sim-node.ts';
@@ -22,7 +22,7 @@ export class Client {
     return this.#acknowledged.size;
   }
 
-  /** @returns the index that the command got, or null when `node` refused it */
+  /** Returns the index of the first command, or null if `node` refused the proposal. */
   propose(node: SimNode, count = 1): number | null {
     const commands: Uint8Array[] = [];
     for (let made = 0; made < count; made++) commands.push(this.#workload.nextCommand(node));
@@ -41,7 +41,7 @@ export class Client {
     return proposed.firstIndex;
   }
 
-  /** As the driver does: the entry that was applied answers whoever proposed it there. */
+  /** Like the driver, acknowledges a proposal when its node applies an entry with the same index and term. */
   applied(node: SimNode, entry: Entry): void {
     const waiting = this.#waiting.get(node)?.get(entry.index);
     if (waiting === undefined) return;

@@ -1,4 +1,4 @@
-/** Whole nodes through storms; more by `npm run simulate -- --nodes --seeds N`. */
+/** Fault simulations of whole nodes. `npm run simulate -- --nodes --seeds N` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { outbreak, storm, stormWithInstances } from './cluster/storm.ts';

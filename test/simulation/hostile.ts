@@ -1,17 +1,17 @@
 /**
- * A member that means harm: frames of every kind, in every state, that fit as well as a liar who sees into all nodes
- * can make them fit. Whom a frame comes from can't be forged: the mesh knows.
+ * A hostile member. It sends frames of every type in every state, and inspects the other nodes to make them plausible.
+ * It cannot forge the sender, because the mesh authenticates peers.
  *
- *     outsider         a member that the configuration doesn't name
- *     learner          one that it names as a learner
- *     removed          a voter until it was removed; it lies to those that know that, as it has a vote by the others.
- *                      To these it only says, for later, that it will be a voter for ever
- *     meddling voter   keeps its promises (votes once a term and by the log, acknowledges what it holds, leads when it
- *                      was elected), and says everything else
- *     lying voter      anything at all
- *     silent           hears all, and never says a word: no harm is meant
+ *     outsider         is not in the configuration
+ *     learner          is a learner in the configuration
+ *     removed          is a former voter. It attacks the nodes that know of its removal. The others still count its
+ *                      vote, so it only sends them a far-future configuration in which it is a voter
+ *     meddling voter   votes once per term and by the log, acknowledges only what it has, and leads only if elected,
+ *                      but forges everything else
+ *     lying voter      sends anything
+ *     silent           receives everything and sends nothing, without malice
  *
- * What holds against whom stands in docs/consensus.md; `Simulation` checks that.
+ * docs/consensus.md lists the guarantees against each kind, and `Simulation` checks them.
  */
 import { quorum } from '../../node/consensus/configuration.ts';
 import type { Message, MessageBody } from '../../node/consensus/messages.ts';
@@ -33,14 +33,14 @@ export const HOSTILITIES = [
 export type Hostility = (typeof HOSTILITIES)[number];
 
 export const HOSTILE: NodeId = 'h';
-/** With one voter that lies in five, three honest ones are a majority without the fourth. */
+/** With one lying voter among five, three honest voters are a majority even without the fourth. */
 const HONEST_VOTERS = 4;
-/** Frames that are kept to be sent again. */
+/** The number of observed frames that are kept for replay. */
 const REMEMBERED = 200;
 
 export const votes = (hostility: Hostility): boolean => hostility.endsWith('voter');
 
-/** The same scenario with the hostile member in its place. */
+/** Adds the hostile member to the scenario, in the role that its kind needs. */
 export function withHostile(scenario: Scenario, hostility: Hostility): Scenario {
   const { initial } = scenario;
   const count = Math.max(scenario.nodes.length, votes(hostility) ? HONEST_VOTERS : 0);
@@ -52,12 +52,12 @@ export function withHostile(scenario: Scenario, hostility: Hostility): Scenario 
   if (hostility === 'removed') {
     return { ...scenario, initial: { ...initial, voters: [HOSTILE, ...initial.voters].sort() } };
   }
-  // A cluster that grows from one: its log is young, and a second voter that is never heard ends it.
+  // The cluster grows from one voter with a short log. Promoting a silent second voter would halt it.
   if (hostility === 'silent') return { ...scenario, initial: { voters: nodes.slice(0, 1), learners: [] } };
   return hostility === 'learner' ? { ...scenario, initial: { ...initial, learners: [HOSTILE] } } : scenario;
 }
 
-/** Once the liar is stopped the others have to be a majority. */
+/** Whether the honest voters still form a majority once the hostile member is stopped. */
 export const endures = ({ voters, learners }: Configuration): boolean =>
   !voters.includes(HOSTILE) || voters.length - 1 >= quorum({ voters, learners });
 
@@ -66,9 +66,9 @@ export interface HostileWorld {
   readonly random: Prng;
   readonly self: SimNode;
   readonly honest: readonly SimNode[];
-  /** Through the weather of the network. */
+  /** Sends through the simulated network and its faults. */
   send(to: NodeId, message: Message): void;
-  /** At once. */
+  /** Delivers immediately. */
   deliver(to: NodeId, message: Message): void;
 }
 
@@ -85,7 +85,7 @@ export class Hostile {
   constructor(hostility: Hostility, world: HostileWorld) {
     this.#hostility = hostility;
     this.#world = world;
-    // Lies of a voter are believed: where there are many of them nothing is left to be seen.
+    // A voter's lies are believed, so frequent ones would corrupt too much to leave anything to check.
     this.#everyMs = world.random.pick(hostility === 'lying voter' ? [50, 300, 1000] : [2, 5, 20]);
     this.#forges = world.random.chance(hostility === 'lying voter' ? 0.5 : 1);
     this.#forgesConfigurations = world.random.chance(0.3);
@@ -106,7 +106,7 @@ export class Hostile {
     this.#over = true;
   }
 
-  /** What anyone sent to anyone: to be sent again. */
+  /** Records a message between any two nodes for later replay. */
   overhear(message: Message): void {
     this.#heard[Math.floor(this.#world.random.next() * REMEMBERED)] = message;
   }
@@ -133,7 +133,9 @@ export class Hostile {
     return voters.length > 0 && !voters.includes(HOSTILE) && isSettled(target);
   }
 
-  /** While it has a vote: names itself the voter of a configuration that no log will ever come to. */
+  /**
+   * Sent while it still has a vote: claims that it is a voter in a configuration at an index that no log will reach.
+   */
   #provision(): Message {
     const term = EPOCH_MS;
     const voters = this.#world.random.pick([
@@ -152,7 +154,7 @@ export class Hostile {
     return { ...this.#anyBody(target), term: this.#pickTerm(target) };
   }
 
-  /** Mostly near the target's. */
+  /** Usually returns a term close to the target's. */
   #pickTerm(target: SimNode): number {
     const { random } = this.#world;
     const near = target.head().term + random.pick([-1, 0, 0, 0, 1, 1, 2]);
@@ -234,7 +236,7 @@ export class Hostile {
     }
   }
 
-  /** After what the target holds: true entries of others, or forged ones that might stand there. */
+  /** Builds an append that fits the target's log, from other nodes' real entries or from plausible forged ones. */
   #append(target: SimNode, previousIndex: number): MessageBody {
     const { random, honest } = this.#world;
     const previousTerm = target.core.log.termAt(previousIndex) ?? target.head().term;
@@ -281,7 +283,7 @@ const KINDS = [
   'install',
 ] as const;
 
-/** Whether the newest configuration that the node has is committed, as far as it knows. */
+/** Whether the node knows that its newest configuration is committed. */
 function isSettled({ core }: SimNode): boolean {
   const { commitIndex, lastIndex } = core.status();
   for (let index = lastIndex; index > commitIndex; index--) {
@@ -291,9 +293,9 @@ function isSettled({ core }: SimNode): boolean {
 }
 
 /**
- * Whether what a lying voter left can heal by itself. What it had one node commit that another contradicts, or
- * configurations that it forged, only people can mend. Else there is one history of all that any of them committed: a
- * majority of the newest configuration holds all of it, and nobody holds anything else in its place.
+ * Whether the cluster can recover from a lying voter without an operator. It cannot if nodes have committed
+ * conflicting entries or hold forged configurations. Recovery needs one history that contains everything that any node
+ * has committed: a majority of the newest configuration must hold all of it, and no node may contradict it.
  */
 export function canHeal(honest: readonly SimNode[]): boolean {
   const committed = honest.reduce((most, node) => (commitOf(node) > commitOf(most) ? node : most));

@@ -1,7 +1,6 @@
 /**
- * Masters that lend ways by the tables, as `Scheduler` does: through the real placement, with what they have proposed
- * and not yet seen applied. Runs of varied ways are made, placed, started, ended, queued again and cancelled, by
- * current masters and deposed ones.
+ * A workload in which masters allocate ways with the real placement, from the applied state plus their pending
+ * proposals. Both current and deposed masters create, place, start, finish, requeue and cancel runs of varied sizes.
  */
 
 import type { Restoration } from '../../node/consensus/types.ts';
@@ -26,7 +25,7 @@ type Worker = Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'>;
 
 const cpus = (count: number): number[] => Array.from({ length: count }, (_, cpu) => cpu);
 
-/** The caches of the workers: reserves, unlike domains, a CPU that lends two ways at least. */
+/** The workers' caches cover reserved ways, unequal domains, and a CPU with a minimum of two ways. */
 const WORKERS: readonly Worker[] = [
   {
     node: 'w1',
@@ -48,13 +47,13 @@ const MEMBERS_PER_WAY = 4;
 const POOL_MEMBERS = 16;
 const TASK = 'task';
 const MOST_ACTIVE = 40;
-/** Commands, here, in place of milliseconds. */
+/** The starvation threshold. In this workload, time is counted in commands and not in milliseconds. */
 const STARVATION = 60;
 
 export class LendingMachine implements SimMachine {
   readonly stateStore = new StateStore({ keptFinishedRuns: 20 });
   readonly #random: Prng;
-  /** Of this node as master of `#term`. */
+  /** The placements that this node has proposed as master of `#term` and not yet applied. */
   readonly #pending = new PendingPlacements();
   readonly #outgoing: Command[] = [];
   #term = 0;
@@ -89,14 +88,16 @@ export class LendingMachine implements SimMachine {
     return this.stateStore.fingerprint();
   }
 
-  /** What this node proposes as master of `term`; a node that isn't `ready` to be one only repeats what is stale. */
+  /**
+   * Returns this node's next proposal. Unless it is `ready` as master of `term`, it places nothing and may be stale.
+   */
   next(atMs: number, term: number, ready: boolean): Uint8Array {
     if (term !== this.#term) this.#forget();
     this.#term = term;
     return encodeCommand(ready ? this.#lead(atMs) : this.#step(atMs));
   }
 
-  /** It never entered the log. */
+  /** Releases the placement of a command that never entered the log. */
   refused(data: Uint8Array): void {
     const command = decodeCommand(data);
     if (command?.type === 'run-create') this.#pending.delete(command.spec.id);
@@ -110,7 +111,7 @@ export class LendingMachine implements SimMachine {
     return [...outgoing, ...ends].map(encodeCommand);
   }
 
-  /** Once all runs are over every way can be lent again. */
+  /** Checks that every way can be allocated again after all runs have finished. */
   checkDrained(atMs: number): void {
     const active = this.stateStore.activeRuns();
     if (active.length > 0) throw new Violation('ways are free again', `${active.length} runs never ended`);
@@ -154,7 +155,7 @@ export class LendingMachine implements SimMachine {
       this.#pending.add({ spec, assignment, isNew: true });
       return { type: 'run-create', spec, assignment };
     }
-    // All of a plan is reserved at once, and proposed step by step.
+    // A whole plan is reserved at once, and then proposed one command at a time.
     if (this.#outgoing.length === 0 && this.#random.chance(0.4)) this.#pump(waiting, atMs);
     return this.#outgoing.shift() ?? this.#step(atMs);
   }
@@ -167,7 +168,7 @@ export class LendingMachine implements SimMachine {
     }
   }
 
-  /** The life of a run goes on, by its own fence or by one that is stale. */
+  /** Advances a random run, with either its current fence or a stale one. */
   #step(atMs: number): Command {
     const random = this.#random;
     const active = this.stateStore.activeRuns();
@@ -230,7 +231,7 @@ function endOf(run: Run, atMs: number): Command {
   return { type: 'run-finish', runId, term, attempt, state: 'succeeded', result: null, error: null, atMs };
 }
 
-/** What the tables say is lent, counted by hand. */
+/** Recounts the allocations in the cluster state, independently of the scheduler's sums. */
 function checkLending(active: readonly Run[]): void {
   const placed = active.filter(isPlaced);
   for (const run of placed) {

@@ -1,8 +1,10 @@
 /**
- * npm run simulate -- --seeds N [--from S]   runs N seeds; ends with 1 at the first that fails
- * npm run simulate -- --seed S               runs one and tells what happens in it
- * --hostile KIND                             one more member, which means harm: its kinds stand in hostile.ts
- * --nodes                                    whole nodes, with masters, workers and clients: some ten times slower
+ * Runs the consensus simulator.
+ *
+ *     npm run simulate -- --seeds N [--from S]   runs N seeds, and exits with 1 at the first failure
+ *     npm run simulate -- --seed S               runs one seed and prints its trace
+ *     --hostile KIND                             adds a hostile member of a kind that hostile.ts lists
+ *     --nodes                                    simulates whole nodes and clients, about ten times slower
  */
 import { parseArgs } from 'node:util';
 import { HOSTILITIES } from './hostile.ts';
@@ -77,7 +79,7 @@ function runMany(from: number, count: number): boolean {
   return true;
 }
 
-/** Whole nodes. */
+/** Runs the simulations of whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
   const { storm, stormWithInstances } = await import('./cluster/storm.ts');
   let [accepted, raced, overtaken, invoked] = [0, 0, 0, 0];
@@ -110,5 +112,5 @@ function play(): boolean | Promise<boolean> {
   return runMany(number('from', values.from), number('seeds', values.seeds));
 }
 
-// What was simulated may have left something that waits.
+// Exit explicitly, because the simulated nodes may have left pending work.
 process.exit((await play()) ? 0 : 1);

@@ -1,6 +1,6 @@
 /**
- * Bugs to plant in a copy of the sources, to see that the simulator finds them. `find` must stand exactly
- * once in `file`.
+ * Bugs to plant in a copy of the sources, to check that the simulator finds them. `find` must occur exactly once in
+ * `file`.
  */
 import type { Hostility } from './hostile.ts';
 
@@ -9,13 +9,19 @@ export interface Mutant {
   readonly file: string;
   readonly find: string;
   readonly replace: string;
-  /** Under which it is hunted. @default none */
+  /**
+   * The hostile member that is needed to expose the bug.
+   * @default none
+   */
   readonly hostility?: Hostility;
-  /** Among whole nodes, with masters and workers. @default false */
+  /**
+   * Whether the bug needs the simulation of whole nodes.
+   * @default false
+   */
   readonly isWhole?: boolean;
   /**
-   * Seed that the hunt begins with: a rare fault is met soon. Where the simulator has changed since, the hunt takes
-   * longer, and finds it none the less.
+   * The first seed to try, so that a rare fault is found quickly. If the simulator changes, the search only takes
+   * longer.
    * @default 1
    */
   readonly from?: number;

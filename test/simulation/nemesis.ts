@@ -1,4 +1,4 @@
-/** Does harm at random, and can undo all of it. */
+/** Injects random faults, and can repair all of them. */
 import { applyChange } from '../../node/consensus/configuration.ts';
 import type { Configuration, ConfigurationChange } from '../../node/consensus/types.ts';
 import type { Client } from './client.ts';
@@ -15,15 +15,15 @@ export interface NemesisWorld {
   readonly network: Pick<Network<unknown>, 'cut' | 'mend'>;
   readonly nodes: readonly SimNode[];
   readonly client: Client;
-  /** Where leaders hand over now and then: a generator of its own, so that the other seeds stay what they are. */
+  /** Drives random leadership transfers, or null for none. A separate generator leaves the other draws unchanged. */
   readonly transfers: Prng | null;
-  /** Whether the others see at once that a node was cut off, which itself doesn't. */
+  /** Whether the other nodes notice at once that a node is isolated. The isolated node never notices. */
   readonly breaksLinks: boolean;
-  /** Where disks lose the end of a log now and then; as `transfers`. */
+  /** Drives the loss of log tails on disk, or null for none. It is separate for the same reason as `transfers`. */
   readonly damages: Prng | null;
-  /** The next step towards everyone being a member. */
+  /** Returns the next configuration change towards making every node a member. */
   plan(leader: SimNode): ConfigurationChange | null;
-  /** Whether faults may go as far as this. */
+  /** Whether a random membership change may produce this configuration. */
   mayRest(configuration: Configuration): boolean;
   log(line: string): void;
 }
@@ -47,7 +47,7 @@ export class Nemesis {
     if (this.#world.transfers !== null) this.#transferForEver(this.#world.transfers);
   }
 
-  /** To anyone: who is down, far behind or no voter, too. */
+  /** Transfers leadership to random nodes, including those that are down, far behind or not voters. */
   #transferForEver(random: Prng): void {
     const { scheduler, nodes, scenario, log } = this.#world;
     const transfer = (): void => {
@@ -56,7 +56,7 @@ export class Nemesis {
       for (const node of nodes) {
         if (!node.alive || node.step({ type: 'transfer', to })?.accepted !== 1) continue;
         log(`${node.id} hands over to ${to}`);
-        // Who hands over often goes, and then others campaign as well, in the same term.
+        // A leader often stops after a transfer, and then other nodes campaign in the same term.
         for (const other of nodes) {
           if (random.chance(0.5)) continue;
           const lost = () => other.step({ type: 'peer-unreachable', peer: node.id });
@@ -68,7 +68,7 @@ export class Nemesis {
     transfer();
   }
 
-  /** All links mended, all nodes up. */
+  /** Restores all links and restarts all nodes. */
   end(): void {
     this.#over = true;
     this.#world.network.mend();
@@ -120,7 +120,7 @@ export class Nemesis {
     if (random.chance(0.6)) scheduler.after(random.next() * 400, () => this.#restart(node));
   }
 
-  /** One at a time: two that abstain may leave nobody to bring what they lack. */
+  /** Damages at most one disk at a time. With two abstaining voters, no leader might be elected to repair them. */
   #damage(node: SimNode): void {
     const { damages, nodes, log } = this.#world;
     if (damages === null || damages.chance(0.5) || nodes.some(({ disk }) => disk.lost !== null)) return;
@@ -183,7 +183,7 @@ export class Nemesis {
     if (proposed?.accepted === 1) log(`${leader.id} ${change.type} ${change.node}`);
   }
 
-  /** Any change at all, wise or not. */
+  /** Returns a random valid change, whether or not it is sensible. */
   #wild(leader: SimNode): ConfigurationChange | null {
     const { random, scenario } = this.#world;
     const type = random.pick(['add-learner', 'promote', 'demote', 'remove'] as const);

@@ -6,7 +6,7 @@ import type { Scheduler } from './scheduler.ts';
 export interface NetworkWeather {
   readonly dropChance: number;
   readonly duplicateChance: number;
-  /** Of a message that is late by up to `longDelayMs`. */
+  /** The probability that a message is delayed by up to `longDelayMs`. */
   readonly lateChance: number;
   readonly delayMs: number;
   readonly longDelayMs: number;
@@ -37,7 +37,7 @@ export class Network<Payload> {
     this.#deliver = deliver;
   }
 
-  /** Cuts the way from one node to another; the way back stays. */
+  /** Cuts the link in one direction only. */
   cut(from: NodeId, to: NodeId): void {
     this.#cut.add(`${from}>${to}`);
   }

@@ -1,4 +1,4 @@
-/** Copies the sources that the simulator needs, plants a mutant in the copy and hunts for it there. */
+/** Copies the sources that the simulator needs, plants a mutant in the copy, and runs the simulator there. */
 import { execFile } from 'node:child_process';
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ const run = promisify(execFile);
 const ROOT = join(import.meta.dirname, '../..');
 const COPIED = ['node', 'predictor', 'protocols', 'test', 'package.json'];
 
-/** A directory with a copy of the sources; to be planted in, once per mutant, and disposed of. */
+/** A temporary copy of the sources, in which one mutant at a time is planted. */
 export class Nursery implements AsyncDisposable {
   readonly #directory: string;
 
@@ -25,7 +25,7 @@ export class Nursery implements AsyncDisposable {
     return new Nursery(directory);
   }
 
-  /** @returns what the simulator said when it found the mutant; null when it didn't within `seeds` */
+  /** Returns the simulator's failure output, or null if it did not find the mutant within `seeds`. */
   async hunt(mutant: Mutant, seeds: number): Promise<string | null> {
     const hostile = mutant.hostility === undefined ? [] : ['--hostile', mutant.hostility];
     const from = ['--from', String(mutant.from ?? 1)];
@@ -40,7 +40,7 @@ export class Nursery implements AsyncDisposable {
       source.replace(mutant.find, () => mutant.replace),
     );
     try {
-      // Without tsx, which would take half of the time to start: this Node runs TypeScript by itself.
+      // Node runs TypeScript natively here, because tsx would double the start-up time.
       const hunt = ['test/simulation/main.ts', '--seeds', String(seeds), ...from, ...hostile, ...world];
       await run(process.execPath, hunt, { cwd: this.#directory });
       return null;

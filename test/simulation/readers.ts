@@ -1,9 +1,9 @@
-/** Who leads, or believes so, is asked whether it does. What it holds when it is sure must be the latest. */
+/** Checks linearizable reads: a node that has confirmed its leadership must have applied all earlier commits. */
 import { Violation } from './checker.ts';
 import type { SimNode } from './sim-node.ts';
 
 export class Readers {
-  /** How many entries were known to be committed when it was asked. */
+  /** For each pending read, the number of entries that were known to be committed when it began. */
   readonly #asked = new Map<SimNode, number>();
 
   ask(node: SimNode, committed: number): void {

@@ -1,25 +1,25 @@
-/** What a seed decides before a run begins. */
+/** The parameters that a seed determines before the simulation starts. */
 import type { Configuration } from '../../node/consensus/types.ts';
 import { FAIR_WEATHER, type NetworkWeather } from './network.ts';
 import type { Prng } from './prng.ts';
 import type { DiskWeather } from './sim-node.ts';
 
 export interface Scenario {
-  /** All nodes there are; those outside of `initial` start empty. */
+  /** All nodes. Those that are not in `initial` start with an empty log. */
   readonly nodes: readonly string[];
   readonly initial: Configuration;
   readonly maxVoters: number;
   readonly network: NetworkWeather;
   readonly disk: DiskWeather;
-  /** Mean time between two blows of the nemesis. */
+  /** The mean time between two injected faults. */
   readonly nemesisMs: number;
   readonly changesMembers: boolean;
-  /** Of a broken connection being noticed by the transport. */
+  /** The probability that a node's transport notices the crash of a peer. */
   readonly hintChance: number;
   readonly proposalMs: number;
   readonly commandBytes: number;
   readonly faultsForMs: number;
-  /** Of power being cut in the middle of a write; a write of a vote is hit more often. */
+  /** The probability of a power cut during a write. It is ten times higher for the write of a vote. */
   readonly powerCutChance: number;
   readonly maxAppendBytes: number;
   readonly windowAppends: number;
@@ -27,7 +27,7 @@ export interface Scenario {
 
 export const TICK_MS = 10;
 export const ELECTION_TICKS = 10;
-/** What the clocks of the nodes say when a run begins. */
+/** The wall-clock time at which a simulation starts. */
 export const EPOCH_MS = 1_700_000_000_000;
 
 export function drawScenario(random: Prng): Scenario {
@@ -35,7 +35,7 @@ export function drawScenario(random: Prng): Scenario {
   const nodes = Array.from({ length: count }, (_, position) => `n${position + 1}`);
   const grown = random.chance(0.3);
   const voters = nodes.slice(0, grown ? 1 : random.pick([3, 3, count]));
-  // Entries cross one by one, so that followers hold every possible part of a leader's log.
+  // In slow mode each append carries one entry, so followers pass through every prefix of the leader's log.
   const slow = random.chance(0.3);
   return {
     nodes,
@@ -67,15 +67,15 @@ const drawNetwork = (random: Prng): NetworkWeather => ({
   longDelayMs: random.pick([50, 150, 400]),
 });
 
-/** Of these seeds who leads, or believes so, is read from. */
+/** These seeds send linearizable reads to every node that believes it is the leader. */
 export const isRead = (seed: number): boolean => seed % 9 === 0;
-/** In these, disks lose the end of a log. */
+/** In these seeds, disks lose the tail of their log. */
 export const isDamaged = (seed: number): boolean => seed % 9 === 2;
 
 export function focused(scenario: Scenario, seed: number): Scenario {
-  // A majority has to be left.
+  // The membership stays fixed, so that an undamaged majority remains.
   if (isDamaged(seed)) return { ...scenario, changesMembers: false };
-  // Only where the next leader is soon elected are there two.
+  // An old and a new leader overlap only if the election is fast.
   if (isRead(seed)) return { ...scenario, network: FAIR_WEATHER, disk: CALM_DISK };
   return scenario;
 }

@@ -22,7 +22,7 @@ export class Scheduler {
     this.#push({ at: this.#now + delay, order: this.#order++, run });
   }
 
-  /** Runs everything that is due until then, or until `done`. */
+  /** Runs all events that are due by `time`, or stops early when `done` returns true. */
   runUntil(time: number, done: () => boolean = () => false): void {
     while (!done()) {
       const first = this.#heap[0];

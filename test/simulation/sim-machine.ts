@@ -1,4 +1,4 @@
-/** State machines for the simulator: they only have to tell whether two nodes applied the same. */
+/** State machines for the simulator. They only need to show whether two nodes applied the same entries. */
 import type { Restoration, StateMachine } from '../../node/consensus/types.ts';
 
 export interface SimMachine extends StateMachine<unknown> {

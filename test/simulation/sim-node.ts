@@ -14,7 +14,7 @@ import type { Prng } from './prng.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { SimMachine } from './sim-machine.ts';
 
-/** Ways in which a disk may break its promises; none in an honest run. To see that the checker sees. */
+/** The ways in which a disk may violate its contract. They test that the checker detects the consequences. */
 export type Dishonesty = 'none' | 'says synced before it is' | 'forgets the vote' | 'loses the last entry';
 
 export interface DiskWeather {
@@ -23,9 +23,9 @@ export interface DiskWeather {
   readonly stallMs: number;
 }
 
-/** How logs are kept short; as `ImageOptions`. */
+/** The policy for snapshots and log compaction. */
 export interface ImageHabit {
-  /** Entries between two images; 0: none is ever made. */
+  /** The number of entries between two snapshots. 0 disables snapshots. */
   readonly every: number;
   readonly keptEntries: number;
 }
@@ -36,14 +36,14 @@ export interface SimNodeWorld {
   readonly scheduler: Scheduler;
   readonly random: Prng;
   readonly dishonesty: Dishonesty;
-  /** Every message through its bytes. */
+  /** Whether every message is encoded and decoded. */
   readonly useCodec: boolean;
   readonly machine: SimMachine;
   readonly images: ImageHabit;
   readonly newCore: NewCore;
-  /** The disk of another node, where it can be reached now. */
+  /** Returns the disk of another node, or null if that node is down. */
   diskOf(id: NodeId): MemoryDisk | null;
-  /** It goes on from another's state: what it had proposed it knows no more. */
+  /** Called after a node installs a peer's snapshot, which makes it forget its pending proposals. */
   installed(node: SimNode): void;
   checker(): Checks;
   diskWeather(): DiskWeather;
@@ -53,7 +53,7 @@ export interface SimNodeWorld {
   refused(node: SimNode, refused: Refused): void;
   /** After each step. */
   stepped(node: SimNode): void;
-  /** A write begins that takes `ms`. */
+  /** Called at the start of a disk write that takes `ms`. */
   writing(node: SimNode, persist: Persist, ms: number): void;
 }
 
@@ -62,10 +62,10 @@ export class SimNode {
   readonly disk = new MemoryDisk();
   readonly machine: SimMachine;
   alive = false;
-  /** Stopped for good. */
+  /** Whether the node is stopped permanently. */
   retired = false;
   applied = 0;
-  /** Grows with each start: events of an earlier life are void. */
+  /** Incremented at each start, so that events from before a restart are ignored. */
   #life = 0;
   #core: RaftCore | null = null;
   #replica: Replica | null = null;
@@ -126,7 +126,7 @@ export class SimNode {
     this.#world.scheduler.after(this.#world.random.next() * tickMs, tick);
   }
 
-  /** Power is cut: the write in flight is on disk, or not; nothing else is left. */
+  /** Cuts the power. The write in flight may or may not reach the disk, and all other state in memory is lost. */
   crash(): void {
     if (!this.alive) return;
     this.alive = false;
@@ -150,7 +150,7 @@ export class SimNode {
     return proposed;
   }
 
-  /** As `Images` does: written while the log goes on, and named once the disk has all that it stands for. */
+  /** As in production, the snapshot is written while the log grows, and is adopted once its entries are durable. */
   #makeImage(): void {
     const { images, scheduler, random } = this.#world;
     const since = this.applied - (this.disk.image?.at.index ?? 0);
@@ -174,7 +174,7 @@ export class SimNode {
     scheduler.after(random.next() * 20, finish);
   }
 
-  /** Another's image, whole or not at all, takes the place of the log. */
+  /** Atomically replaces the log with the leader's snapshot. */
   #bring({ leader, index }: Behind, life: number): void {
     if (this.#imaging) return;
     this.#imaging = true;
@@ -212,7 +212,7 @@ export class SimNode {
       this.#world.stepped(this);
     };
     if (dishonesty === 'says synced before it is') {
-      // On the platters 20 ms later, in order: a crash in between loses what was promised.
+      // The write becomes durable 20 ms later, in order. A crash before then loses acknowledged data.
       scheduler.after(20, () => {
         if (this.#life === life && this.alive) this.disk.write(persist);
       });

@@ -1,4 +1,4 @@
-/** Some seeds of the whole; many more by `npm run simulate -- --seeds N`, planted bugs by `npm run simulate:bugs`. */
+/** Runs a sample of seeds. `npm run simulate -- --seeds N` runs more, and `npm run simulate:bugs` plants bugs. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -8,9 +8,9 @@ import type { Dishonesty } from './sim-node.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
 
 const SEEDS = cases(100);
-/** Of each kind of hostile member. */
+/** The number of seeds for each kind of hostile member. */
 const HOSTILE_SEEDS = cases(30);
-/** Within so many seeds a dishonest disk has to be found. */
+/** A faulty disk must be detected within this many seeds. */
 const HUNT_SEEDS = 1000;
 
 function hunt(dishonesty: Dishonesty): SimulationResult | undefined {

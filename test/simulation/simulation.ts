@@ -1,7 +1,9 @@
 /**
- * A whole cluster under one seed: first a time of faults, then peace, in which it has to recover.
- * Everything that happens is decided by the seed, so a failing run is repeated by running the seed again.
- * It is long because it holds all that the phases share; who does harm, proposes and checks stands beside it.
+ * Simulates a Raft cluster from one seed: first a fault phase, then a recovery phase without faults. The seed
+ * determines every event, so running it again reproduces a failure.
+ *
+ * The file is long because it holds the state that both phases share. Fault injection, proposals and checks have their
+ * own files.
  */
 
 import { RaftCore } from '../../node/consensus/core.ts';
@@ -37,43 +39,51 @@ import { chainWorkload, lendingWorkload, stateWorkload, type Workload } from './
 export interface SimulationOptions {
   readonly seed: number;
   readonly dishonesty?: Dishonesty;
-  /** One more member, which means harm. @default none */
+  /**
+   * Adds a hostile member of this kind.
+   * @default none
+   */
   readonly hostility?: Hostility | null;
-  /** Called with every line of what happens; costs time. */
+  /** Receives each line of the trace. Tracing slows the simulation. */
   readonly trace?: (line: string) => void;
-  /** Makes the core of a node at each of its starts. @default the real one */
+  /**
+   * Creates a node's core at each start.
+   * @default the production core
+   */
   readonly newCore?: NewCore;
 }
 
 export interface SimulationResult {
   readonly seed: number;
-  /** Null: all held. */
+  /** Null if all checks passed. */
   readonly failure: Error | null;
   readonly events: number;
   readonly virtualMs: number;
   readonly committed: number;
   readonly acknowledged: number;
   readonly terms: number;
-  /** A lying voter left what only people can mend. */
+  /** Whether a lying voter caused damage that only an operator can repair. */
   readonly broken: boolean;
 }
 
-/** Within this time of peace there has to be a leader, and all members have to agree. */
+/** A leader must exist, and all members must agree, within this time after the last fault. */
 const RECOVERY_MS = 12_000;
-/** 40 election timeouts: a few elections come to nothing, and configurations that are missing are asked for. */
+/** 40 election timeouts leave time for a few failed elections and for fetching missing configurations. */
 const WRITES_WITHIN_MS = 40 * ELECTION_TICKS * TICK_MS;
-/** Where appends hold one entry and few are under way at once, a new member needs that much longer. */
+/**
+ * Extends the deadline per entry, because a new member catches up slowly with one-entry appends and a small window.
+ */
 const CATCH_UP_MS_PER_ENTRY = 20;
-/** A batch of commands is taken as far as the leader's log has room. */
+/** Draining may take several rounds, because a leader accepts only as much of a batch as its log has space for. */
 const DRAIN_ROUNDS = 10;
 const DRAIN_MS = 300;
-/** So long nobody may disturb the leader that peace brought. */
+/** After recovery, the leader must stay in place for this long. */
 const CALM_MS = 1000;
-/** In every so many seeds leaders hand over among the faults. */
+/** One seed in this many adds leadership transfers to the faults. */
 const TRANSFER_SEEDS = 5;
-/** So long nobody proposes anything, where the log shall be young. */
+/** Delays the first proposal in scenarios that need a short log. */
 const YOUNG_MS = 500;
-/** Mean time between two tries to be let in. */
+/** The mean time between two attempts to join. */
 const JOIN_MS = 250;
 
 export function simulate(options: SimulationOptions): SimulationResult {
@@ -161,7 +171,7 @@ class Simulation {
     return node?.alive === true ? node.disk : null;
   }
 
-  /** Through the driver's door. */
+  /** Applies the driver's check for implausible terms before it delivers the message. */
   #deliver(from: string, to: string, message: Message): void {
     if (isPlausibleTerm(message.term, EPOCH_MS + this.#scheduler.now))
       this.#byId.get(to)?.step({ type: 'message', from, message });
@@ -235,7 +245,7 @@ class Simulation {
     });
   }
 
-  /** As `Joining` does: a node without a log asks a member until it has one. */
+  /** As in `Joining`, a node without a log keeps contacting a member until it has one. */
   #letIn(): void {
     const random = prng(this.#seed);
     const join = (): void => {
@@ -256,7 +266,7 @@ class Simulation {
     const { proposalMs } = this.#scenario;
     const propose = (): void => {
       if (this.#peace) return;
-      // A stale leader is asked as well as the true one, and now and then one that doesn't lead at all.
+      // Proposals go to stale leaders as well as the current one, and occasionally to a node that is not a leader.
       for (const node of this.#nodes) {
         const leads = node.alive && node.head().role === 'leader';
         if (leads || random.chance(0.01)) this.#client.propose(node, random.pick([1, 1, 5]));
@@ -268,7 +278,7 @@ class Simulation {
     this.#scheduler.after(this.#hostility === 'silent' ? YOUNG_MS : 0, propose);
   }
 
-  /** Peace: one leader, an odd number of voters, the same log everywhere, and then nobody disturbs it. */
+  /** The recovery phase must reach one stable leader, an odd number of voters and the same log on every member. */
   #recovery(): void {
     this.#peace = true;
     this.#network.weather = FAIR_WEATHER;
@@ -279,7 +289,7 @@ class Simulation {
     if (members.length === 0) members.push(this.#scenario.nodes[0] as string);
     this.#trace?.(`${this.#stamp()} peace; members shall be ${members.join(' ')}`);
     if (this.#hostility !== 'silent') this.#superviseMembers(members);
-    // What is stalled or late since the time of faults still comes to its end.
+    // Let the stalled writes and delayed messages of the fault phase complete.
     this.#scheduler.runUntil(this.#scheduler.now + Math.max(this.#scenario.disk.stallMs, 400));
     if (this.#hostility !== null) this.#acceptWrites();
     const recoveryMs = RECOVERY_MS + CATCH_UP_MS_PER_ENTRY * this.#checker.committedCount;
@@ -294,7 +304,7 @@ class Simulation {
     const marker = this.#drained(leader);
     if (marker === null) throw new Violation('liveness', 'the settled leader refuses a proposal');
     this.#scheduler.runUntil(this.#scheduler.now + CALM_MS / 2);
-    // One follower believes that it lost the leader: the others still hear it, and uphold it.
+    // One follower wrongly believes that it lost the leader. The others still get heartbeats, and must refuse to vote.
     const deceived = this.#random.pick(this.#honest);
     deceived.step({ type: 'peer-unreachable', peer: (leader as SimNode).id });
     this.#scheduler.runUntil(this.#scheduler.now + CALM_MS / 2);
@@ -305,27 +315,30 @@ class Simulation {
     this.#client.check(this.#checker);
   }
 
-  /** A ready leader has committed an entry of its term, and so can anyone's. */
+  /** Waits for a ready leader. It has committed an entry of its own term, so it can commit any proposal. */
   #acceptWrites(): void {
     const accepts = (): boolean => this.#honest.some((node) => node.alive && node.head().ready);
     this.#scheduler.runUntil(this.#scheduler.now + WRITES_WITHIN_MS, accepts);
     if (!accepts()) throw new Violation('liveness', `no writes ${WRITES_WITHIN_MS} ms after the last fault`);
   }
 
-  /** Its people stop it. @returns false when what it left can't heal by itself */
+  /** Stops the hostile member, as an operator would. Returns false if the cluster cannot recover by itself. */
   #stopHostile(): boolean {
     this.#hostile?.end();
     const node = this.#byId.get(HOSTILE) as SimNode;
     node.crash();
     node.retired = true;
     this.#broken = this.#hostility === 'lying voter' && !canHeal(this.#honest);
-    // Broken or not, nobody's process ends.
+    // Even a corrupted cluster must keep running without a node crashing.
     if (this.#broken) this.#scheduler.runUntil(this.#scheduler.now + CALM_MS);
     this.#checker.logsMatch();
     return !this.#broken;
   }
 
-  /** The index of the last entry that shall be everywhere. What goes on is ended by as many commands as it takes. */
+  /**
+   * Proposes commands until the workload has drained. Returns an index that every member must apply, or null if the
+   * leader refuses.
+   */
   #drained(leader: SimNode): number | null {
     let marker = this.#client.propose(leader);
     for (let round = 0; round < DRAIN_ROUNDS && marker !== null; round++) {
@@ -360,7 +373,7 @@ class Simulation {
     });
   }
 
-  /** The hostile member, where it shall be a member too. Learners of that kind are never promoted. */
+  /** Returns the hostile member if it should be in the configuration. A hostile learner is never promoted. */
   #guest(status: ConsensusStatus): PlannedMember[] {
     const hostility = this.#hostility;
     if (hostility === 'learner') return [{ id: HOSTILE, mayVote: false, alive: true, caughtUp: true }];
@@ -368,7 +381,7 @@ class Simulation {
     return isMember ? [memberToPlan(status, HOSTILE)] : [];
   }
 
-  /** A ready leader whose configuration is what the members want, at rest, committed, and all have caught up. */
+  /** Returns a ready leader whose configuration is final and committed and whose followers have caught up, or null. */
   #settledLeader(members: readonly string[]): SimNode | null {
     for (const node of this.#nodes) {
       if (!node.alive || !node.head().ready || !members.includes(node.id)) continue;
@@ -382,7 +395,7 @@ class Simulation {
     return null;
   }
 
-  /** A learner that a liar with a vote led into a later term: it has to be removed, and to join anew. */
+  /** Whether a hostile voter has pushed this learner into a later term. Such a learner must be removed and rejoin. */
   #isDeaf(leader: SimNode, id: string): boolean {
     const { configuration, term } = leader.head();
     if (this.#hostility === null || !votes(this.#hostility) || configuration.voters.includes(id))
@@ -411,7 +424,10 @@ class Simulation {
     }
   }
 
-  /** In peace the chosen one leads in the next term, before anybody's election timeout; where it is deaf, nobody does. */
+  /**
+   * Checks leadership transfer. If the successor is unreachable, the leader stays. Otherwise the successor leads in
+   * the next term, before any election timeout.
+   */
   #handOver(leader: SimNode): void {
     const to = chooseSuccessor(leader.core.status());
     if (to === null) return;
@@ -440,7 +456,7 @@ class Simulation {
     this.#client.applied(node, entry);
   }
 
-  /** Honest members break no rule that can be told from outside. */
+  /** Checks that honest members never commit a protocol violation that a peer can detect. */
   #refused(node: SimNode, peer: string, objection: Objection): void {
     const isExpected = peer === HOSTILE || this.#hostility === 'lying voter';
     if (isExpected || OBJECTIONS[objection].severity === 'warn') return;
@@ -467,8 +483,8 @@ class Simulation {
 }
 
 /**
- * Two seeds of five keep their logs short. Not beside a liar whose entries are all that its checker has: an image shows
- * none.
+ * Two seeds in five take snapshots. With a lying voter none does, because that checker needs entries that a snapshot
+ * would hide.
  */
 function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
   const every = hostility === 'lying voter' ? 0 : ([10, 0, 0, 0, 60][seed % 5] ?? 0);
@@ -476,8 +492,8 @@ function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
 }
 
 /**
- * Three quarters of the seeds see every difference cheaply or ask the tables for all that they can do; the rest lends
- * ways.
+ * Half of the seeds use the cheap hash chain, a quarter send every kind of command to the cluster state, and a quarter
+ * allocate ways.
  */
 function drawWorkload(seed: number, scenario: Scenario, random: Prng): Workload {
   if (seed % 4 === 1) return stateWorkload(random.fork());

@@ -1,4 +1,7 @@
-/** What the clients propose, and the state machine that it is applied to. Two commands are never the same bytes. */
+/**
+ * A workload defines the proposed commands and the state machine that applies them. No two commands have the same
+ * bytes.
+ */
 
 import type { Restoration } from '../../node/consensus/types.ts';
 import { encodeCommand } from '../../node/state/commands.ts';
@@ -32,19 +35,19 @@ import type { SimNode } from './sim-node.ts';
 
 export interface Workload {
   newMachine(): SimMachine;
-  /** What `node` proposes. */
+  /** Returns the next command that `node` proposes. */
   nextCommand(node: SimNode): Uint8Array;
-  /** A node would not take it. */
+  /** Called when `node` refuses a command. */
   refused(node: SimNode, command: Uint8Array): void;
-  /** In peace: commands that end all that goes on. */
+  /** Returns commands that finish all outstanding work during the recovery phase. */
   drain(leader: SimNode): readonly Uint8Array[];
-  /** They are applied. */
+  /** Checks the state after the commands of `drain` have been applied. */
   checkDrained(node: SimNode): void;
 }
 
 const NOTHING_TO_DRAIN = { refused: () => {}, drain: () => [], checkDrained: () => {} };
 
-/** Opaque bytes into a chain of hashes: cheap, and sees every difference. */
+/** Feeds opaque bytes into a hash chain, which is cheap and detects any divergence. */
 export function chainWorkload(bytes: number): Workload {
   let made = 0;
   return {
@@ -54,7 +57,7 @@ export function chainWorkload(bytes: number): Workload {
   };
 }
 
-/** Commands of every kind, sensible and stale, into the tables that the daemon replicates. */
+/** Applies commands of every kind, both valid and stale, to the daemon's replicated state. */
 export function stateWorkload(random: Prng): Workload {
   let made = 0;
   return {
@@ -64,7 +67,7 @@ export function stateWorkload(random: Prng): Workload {
   };
 }
 
-/** Ways lent and given back by whoever is master. */
+/** Allocates and releases ways through whichever node is master. */
 export function lendingWorkload(random: Prng): Workload {
   let made = 0;
   const machineOf = (node: SimNode): LendingMachine => {
@@ -108,7 +111,9 @@ class StateStoreMachine implements SimMachine {
   }
 }
 
-/** One run of so many is a second attempt at the one that was made, and had its place, so much earlier. */
+/**
+ * One run in this many is a speculative attempt of the run that was created and placed `HEAD_START` commands earlier.
+ */
 const RIVALS = 5;
 const HEAD_START = 18;
 
@@ -156,7 +161,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (dice < 0.96) return { type: 'model-select', version: random.between(0, 8) };
   if (dice < 0.985) {
     if (atMs % 3 === 0) return { type: 'run-expire', runId, atMs, state: 'timed_out', reason: 'too late' };
-    // Of its own chance, so that all else stays as it is.
+    // A separate generator leaves the other draws unchanged.
     if (atMs % 3 === 1)
       return { type: 'run-result', runId, attempt, term: fence.term, result: drawResult(prng(atMs)) };
     return { type: 'run-cancel', runId, atMs };
@@ -240,7 +245,7 @@ function drawLambda(random: Prng, task: Task, atMs: number): Command {
   ]);
 }
 
-/** What is done to a few schedules, in turn; `drawSpec` has runs for their due times. */
+/** Cycles through the commands on a few schedules. `drawSpec` creates runs for their due times. */
 function drawSchedule(atMs: number): Command {
   const name = `s${atMs % 3}`;
   const { id } = scheduleOf(name);
@@ -254,7 +259,7 @@ function drawSchedule(atMs: number): Command {
   return commands[Math.floor(atMs / 4) % commands.length] as Command;
 }
 
-/** What is done to a few webhooks, in turn. */
+/** Cycles through the commands on a few webhooks. */
 function drawWebhook(atMs: number): Command {
   const name = `w${atMs % 3}`;
   const { id } = webhookOf(name);
@@ -275,13 +280,13 @@ const sealedUnder = (random: Prng): readonly SealedSecret[] =>
     ? []
     : [{ name: 'SECRET', size: 1, sealed: { keyId: String(random.between(1, 3)).repeat(32), box: 'AAAA' } }];
 
-/** A key for secrets, or those of a task under it. */
+/** Draws a cluster key, or a task's secrets sealed under one. */
 const drawKey = (random: Prng, atMs: number): Command =>
   random.chance(0.5)
     ? { type: 'cluster-key-put', id: String(random.between(1, 3)).repeat(32), removals: random.between(0, 2) }
     : { type: 'task-secrets', taskId: `task${(atMs % 30) + 1}`, secrets: sealedUnder(random) };
 
-/** Tokens, who comes in by them, and who is put out: all that keeps the doors. */
+/** Draws an access-control command: tokens, admission and removal of members, tenants or audit entries. */
 function drawDoor(random: Prng, node: string, atMs: number): Command {
   const token = (age: number): string => `token ${Math.max(1, atMs - random.between(0, age))}`;
   const expiresAtMs = random.chance(0.5) ? null : atMs + random.between(0, 40);
@@ -313,7 +318,7 @@ function drawDoor(random: Prng, node: string, atMs: number): Command {
 }
 
 const tenantAt = (atMs: number): string => (atMs % 2 === 0 ? 'a' : 'a.b');
-/** Some tasks and runs are of one. */
+/** Assigns one task or run in five to a tenant. */
 const ofTenant = (atMs: number): { readonly tenant?: string } =>
   atMs % 5 === 0 ? { tenant: tenantAt(atMs) } : {};
 

@@ -1,7 +1,9 @@
 /**
- * npm run spec [-- --seeds N] [--from S]
- * Checks what N simulated clusters did against the specification of consensus, and that itself for small clusters. Ends
- * with 1 where something is wrong, and with 69 where Java or TLC is missing.
+ * Validates the traces of N simulated clusters against the TLA+ specification, and model-checks it for small clusters:
+ *
+ *     npm run spec [-- --seeds N] [--from S]
+ *
+ * The exit code is 1 if a check fails, and 69 if Java or TLC is missing.
  */
 import { parseArgs } from 'node:util';
 import { isDamaged } from '../simulation/scenario.ts';
@@ -13,11 +15,11 @@ import { checkModel, followTraces, missingTools } from './tlc.ts';
 
 const MODELS = ['log', 'elections', 'members'];
 const MISSING = 69;
-/** Of a trace: what comes after them is more of the same. */
+/** Traces are cut to this length, because later events add little coverage. */
 const MOST_EVENTS = 600;
-/** Some wrong steps are tempting only where two nodes campaign at once, which is rare. */
+/** Some invalid steps fit only where two nodes campaign at once, which is rare. */
 const TAMPERED_SEEDS = 200;
-/** Disks that break their promises; each does harm in one of a few clusters. */
+/** Faulty disks. Each kind causes a violation in only some of the seeds. */
 const DISHONESTIES: readonly Dishonesty[] = [
   'forgets the vote',
   'loses the last entry',
@@ -34,7 +36,7 @@ if (missing !== null) {
   process.exit(MISSING);
 }
 
-/** @param findFault resolves to what is wrong, or null */
+/** @param findFault resolves to a description of the failure, or null */
 async function check(name: string, findFault: () => Promise<string | null>): Promise<void> {
   const began = performance.now();
   const fault = await findFault();
@@ -60,7 +62,7 @@ function findRoom(tampering: Tampering): Trace {
 }
 
 const first = Number(values.from);
-// The specification knows no disk that is damaged.
+// The specification does not model damaged disks.
 const seeds = Array.from({ length: Number(values.seeds) }, (_, position) => first + position).filter(
   (seed) => !isDamaged(seed),
 );

@@ -1,7 +1,6 @@
 /**
- * Writes down what the cores of a simulated cluster do, as `RaftTrace.tla` reads it. What it claims is believed by nobody:
- * each step is said to be certain actions of the specification, and TLC looks whether these are allowed there and then,
- * and come to the state that the core is in.
+ * Records the steps of simulated Raft cores in the format of `RaftTrace.tla`. The recorder is not trusted: it maps
+ * each step to actions of the specification, and TLC checks that they are enabled and lead to the core's actual state.
  */
 import { EMPTY_CONFIGURATION } from '../../node/consensus/configuration.ts';
 import { RaftCore } from '../../node/consensus/core.ts';
@@ -9,7 +8,7 @@ import type { CoreOptions, CoreSeed, Dice } from '../../node/consensus/core-stat
 import type { Effects, Input, Message } from '../../node/consensus/messages.ts';
 import type { Configuration, NodeId, Role } from '../../node/consensus/types.ts';
 
-/** The part of a core's state that the specification knows. */
+/** The part of a core's state that the specification models. */
 interface RecordedState {
   readonly term: number;
   readonly vote: NodeId | null;
@@ -25,10 +24,10 @@ interface Action {
   readonly [parameter: string]: unknown;
 }
 
-/** `state` stands at the last action of a step: nobody sees a core in the middle of one. */
+/** Only the last action of a step has a `state`, because a core cannot be observed in the middle of a step. */
 export type TraceEvent = Action & { readonly node: NodeId; readonly state: RecordedState | null };
 
-/** As the specification has it: with sets. */
+/** The specification represents a configuration with sets. */
 const setsOf = ({ voters, learners }: Configuration) => ({
   voters: new Set(voters),
   learners: new Set(learners),
@@ -53,13 +52,13 @@ export class Recorder implements Trace {
   readonly events: TraceEvent[] = [];
   readonly #last = new Map<NodeId, RecordedState>();
 
-  /** As `SimulationOptions` want it. */
+  /** Pass this as `SimulationOptions.newCore`. */
   readonly newCore = (options: CoreOptions, seed: CoreSeed, dice: Dice): RaftCore => {
     const core = new RecordedCore(options, seed, dice, this);
     const first = seed.entries[0];
     if (first?.kind === 'configuration' && first.index === 1) this.founders = setsOf(first.configuration);
     const { commit } = stateOf(core);
-    // Only the state of another node is ahead of what this one knew to be committed.
+    // Only an installed snapshot can start a core beyond its previous commit index.
     const isInstalled = commit > (this.#last.get(options.id)?.commit ?? commit);
     this.note(options.id, core, [{ action: isInstalled ? 'install' : 'restart', commit }]);
     return core;
@@ -71,7 +70,7 @@ export class Recorder implements Trace {
     this.#last.set(node, state);
     // Most heartbeats change nothing.
     if (isSame && actions.every(({ action }) => action === 'take heartbeat')) return;
-    // A change that nothing explains is written down as well: it will be refused.
+    // A state change without a matching action is recorded too, so that TLC rejects it.
     const all = actions.length === 0 ? [{ action: 'nothing' }] : actions;
     for (const action of all)
       this.events.push({ ...action, node, state: action === all.at(-1) ? state : null });
@@ -165,7 +164,7 @@ function actionsOfMessage(from: NodeId, message: Message, step: Step): readonly 
   }
 }
 
-/** What a node does once it has what it needs, or misses it for too long. */
+/** Returns the actions that follow from reaching a quorum or from a timeout. */
 function consequences(step: Step): readonly Action[] {
   const { before, after, effects } = step;
   const actions: Action[] = [];

@@ -1,9 +1,9 @@
-/** Wrong steps to be put into true traces, each right where it would be tempting. */
+/** Invalid steps to insert into real traces, each at a point where a buggy core could take it. */
 import type { Trace, TraceEvent } from './recorder.ts';
 
 export interface Tampering {
   readonly name: string;
-  /** The wrong step that is to follow the event at `position`; null: it doesn't fit there. */
+  /** Returns the invalid step to insert after the event at `position`, or null if it does not fit there. */
   after(position: number, events: readonly TraceEvent[]): TraceEvent | null;
 }
 
@@ -16,7 +16,7 @@ export const TAMPERINGS: readonly Tampering[] = [
       if (answered?.action !== 'answer candidate' || state === null || state.vote !== answered.from)
         return null;
       const { term } = state;
-      // Whose own vote is on disk, so that its request has left.
+      // Find another candidate whose own vote is on disk, so that its request has been sent.
       const campaign = events.findIndex(
         (event, at) =>
           event.state?.term === term &&
@@ -35,7 +35,7 @@ export const TAMPERINGS: readonly Tampering[] = [
     name: 'a leader without a majority',
     after(position, events) {
       const { node, state } = events[position] as TraceEvent;
-      // Not even its own vote is on disk.
+      // At this point, not even the candidate's own vote is on disk.
       if (events[position - 1]?.action !== 'campaign' || state === null) return null;
       const { term, lastIndex } = state;
       const led = {
@@ -52,7 +52,7 @@ export const TAMPERINGS: readonly Tampering[] = [
     name: 'a commit beyond a majority',
     after(position, events) {
       const { action, node, state } = events[position] as TraceEvent;
-      // Nobody has on disk what was proposed right now.
+      // No node has the entry that was just proposed on disk.
       if (events[position - 1]?.action !== 'propose' || action !== 'write' || state === null) return null;
       const commit = state.lastIndex;
       return { action: 'commit', node, commit, state: { ...state, commit } };
@@ -69,7 +69,9 @@ export const TAMPERINGS: readonly Tampering[] = [
   },
 ];
 
-/** The trace up to where there is room for the wrong step, and that step; null: it fits nowhere. */
+/**
+ * Returns the trace up to the first place where the invalid step fits, followed by that step. Null if it fits nowhere.
+ */
 export function tamper({ founders, events }: Trace, { after }: Tampering): Trace | null {
   for (let position = 1; position < events.length; position++) {
     const wrong = after(position, events);

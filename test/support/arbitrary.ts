@@ -1,4 +1,4 @@
-/** Arbitrary values of a schema, for properties: whatever the door takes may come, so whatever it takes is drawn. */
+/** Generates arbitrary values of a schema, so that property tests cover everything that input validation accepts. */
 import fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
@@ -21,7 +21,7 @@ interface Shape {
   readonly pattern?: string;
 }
 
-/** Values that `schema` takes; short ones, for what is long is only more of the same. */
+/** Generates values that `schema` accepts. They are short, because long values add no coverage. */
 export const arbitraryOf = <S extends TSchema>(schema: S): fc.Arbitrary<Value<S>> =>
   draw(schema as Shape).filter((value) => isValid(schema, value)) as fc.Arbitrary<Value<S>>;
 
@@ -62,7 +62,7 @@ function drawText(shape: Shape, minLength: number, maxLength: number): fc.Arbitr
   const printable = fc.string({ minLength, maxLength });
   if (pattern === NOT_BLANK || pattern === PLAIN_FILE)
     return printable.map((text) => `x${text}`.slice(0, maxLength));
-  // What a pattern looks ahead to is left out: fast-check makes up nothing for it.
+  // Lookaheads are removed from the pattern, because fast-check cannot generate strings for them.
   if (pattern !== undefined && shape.maxLength === undefined)
     return fc.stringMatching(new RegExp(pattern.replace(/\(\?[!=][^()]*\)/g, '')));
   return pattern === undefined ? fc.string({ unit: 'grapheme', minLength, maxLength }) : printable;

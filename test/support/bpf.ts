@@ -1,6 +1,8 @@
-/** Runs programs of classic BPF as the kernel does for seccomp: only what `assemble` makes, anything else throws. */
+/**
+ * Interprets classic BPF as the kernel does for seccomp. It throws on any instruction that `assemble` does not emit.
+ */
 
-/** As `struct seccomp_data`; of the first argument the lower half. */
+/** Mirrors `struct seccomp_data`, with only the lower half of the first argument. */
 export interface SystemCall {
   readonly number: number;
   readonly architecture: number;

@@ -1,4 +1,4 @@
-/** Little C programs whose curves over cache ways are known, compiled on the spot. */
+/** Small C programs with known curves over cache ways, compiled on demand. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,12 +10,12 @@ const body = (code: string): string =>
 
 /** Each takes its size as its last argument. */
 export const PROGRAMS = {
-  /** Cycles through SIZE KiB: with LRU it hits always or never. */
+  /** Cycles through SIZE KiB. Under LRU it either always hits or always misses. */
   sweep: body(`  long lines = size * 16;
   char *data = calloc(lines, 64);
   for (int round = 0; round < 12; round++)
     for (long i = 0; i < lines; i++) sum += data[i * 64]++;`),
-  /** Product of two SIZE x SIZE matrices of doubles: one of them is walked through once a row of the other. */
+  /** Multiplies two SIZE x SIZE matrices of doubles, traversing one of them once per row of the other. */
   matrix:
     body(`  double *a = malloc(8 * size * size), *b = malloc(8 * size * size), *c = calloc(size * size, 8);
   for (long i = 0; i < size * size; i++) { a[i] = i % 7; b[i] = i % 5; }
@@ -23,7 +23,7 @@ export const PROGRAMS = {
     for (long k = 0; k < size; k++)
       for (long j = 0; j < size; j++) c[i * size + j] += a[i * size + k] * b[k * size + j];
   for (long i = 0; i < size * size; i++) sum += (long)c[i];`),
-  /** Reads at random places of SIZE KiB: each way more holds as much more of them. */
+  /** Reads random locations in SIZE KiB, so each additional way caches the same additional share. */
   random: body(`  long lines = size * 16;
   char *data = calloc(lines, 64);
   unsigned long state = 88172645463325252ul;
@@ -33,11 +33,11 @@ export const PROGRAMS = {
   }`),
   /** Works by itself, but executes an undefined instruction under valgrind. */
   illegal: body(`  if (getenv("VALGRIND_LIB")) __asm__(".long 0x00000b0f");`),
-  /** Touches no memory to speak of. */
+  /** Uses almost no memory. */
   arithmetic: body(`  for (long i = 0; i < size; i++) sum = sum * 31 + i;`),
 } as const;
 
-/** The path of the program that `source` becomes, by these words of a command. */
+/** Compiles `source` with `command`, and returns the path of the executable. */
 export function compile(source: string, folder: string, command: readonly string[] = [COMPILER]): string {
   const name = Object.entries(PROGRAMS).find(([, text]) => text === source)?.[0] ?? 'program';
   const binary = join(folder, name);
@@ -48,7 +48,7 @@ export function compile(source: string, folder: string, command: readonly string
   return binary;
 }
 
-/** A reason to skip what needs a compiler and valgrind; false where both are. */
+/** Returns a reason to skip tests that need a compiler and valgrind, or false if both are installed. */
 export function missingTools(): string | false {
   for (const tool of [COMPILER, 'valgrind']) {
     try {

@@ -1,10 +1,10 @@
-/** Certificates for tests, made by openssl where there is one. */
+/** Creates test certificates with openssl. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** For `skip` of a test: false where certificates can be made. */
+/** A reason to skip, or false if openssl is installed. */
 export const noCertificates: string | false =
   spawnSync('openssl', ['version']).status === 0
     ? false
@@ -15,11 +15,14 @@ const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-
 export interface CertificateWishes {
   /** @default IP:127.0.0.1,DNS:localhost */
   readonly names?: string;
-  /** From now; negative: expired. @default 365 */
+  /**
+   * The validity in days from now. A negative value gives an expired certificate.
+   * @default 365
+   */
   readonly days?: number;
 }
 
-/** An authority, and the certificates that it vouches for. */
+/** A temporary certificate authority. */
 export class Authority implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'fsched-certificates-'));
   #made = 0;

@@ -1,4 +1,4 @@
-/** Real daemons as child processes of a test: the bundle that ships, on free ports, in directories of their own. */
+/** Runs the shipped bundle as real daemon processes, each with free ports and its own directory. */
 
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -15,18 +15,18 @@ import { ownPort } from './own-port.ts';
 
 export const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 /**
- * Programs of tests are run by the Node of the tests, which may lie where `nobody` can't look. A sandbox brings it in;
- * without one, root has to say that programs run as root.
+ * Test programs run on the tests' own Node, whose path `nobody` may be unable to read. A sandbox mounts it. Without
+ * one, a daemon started by root must run programs as root.
  */
 export const RUN_AS: readonly string[] =
   process.getuid?.() === 0 && spawnSync('bwrap', ['--version']).status !== 0 ? ['--run-as', 'root'] : [];
-/** What tests count on, whatever cache their machine has. */
+/** Gives tests the same cache geometry on every machine. */
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
-/** A leader whose disk stands still for so long steps down: on a busy machine that is no fault of the cluster. */
+/** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */
 const PATIENCE: readonly string[] = ['--election-timeout-ms', '3000'];
-/** Tests stop nodes with runs on them, and mean it. */
+/** Tests that stop a node do not want it to wait for its runs. */
 const IN_A_HURRY: readonly string[] = ['--drain-timeout', '0ms'];
-/** For benchmarks: with the defaults. */
+/** Restores the default timeouts, for benchmarks. */
 export const AS_SHIPPED: readonly string[] = [
   ...['--election-timeout-ms', String(FIXED_DEFAULTS.electionTimeoutMs)],
   ...['--drain-timeout', `${FIXED_DEFAULTS.drainTimeout}ms`],
@@ -62,7 +62,7 @@ export class DaemonProcess {
   #child: ChildProcess | null = null;
   #logs = '';
   #apiToken = '';
-  /** The program that its next start takes. */
+  /** The bundle that the next start runs. */
   bundle = BUNDLE;
   peer = '';
   mesh = '';
@@ -70,7 +70,7 @@ export class DaemonProcess {
   /** Such as `http://*.localhost:8400`. */
   functionUrls: string | undefined;
 
-  /** @param command that starts the daemon, such as `nsenter …`, and becomes it */
+  /** @param command a prefix that execs the daemon, such as `nsenter …` */
   constructor(name: string, dataDir: string, flags: readonly string[], command: readonly string[] = []) {
     this.name = name;
     this.dataDir = dataDir;
@@ -85,12 +85,12 @@ export class DaemonProcess {
   get meshTarget(): string {
     return formatHostPort({ host: hostOf(this.mesh), port: portOf(this.mesh) });
   }
-  /** Its own: where programs run as the user of the tests, this user is asked for it. */
+  /** The node's own API token file. If programs run as the tests' user, that user needs the token too. */
   get apiTokenFile(): string {
     const given = this.#flags.indexOf('--api-token-file') + 1;
     return (given > 0 && this.#flags[given]) || join(this.dataDir, 'api-token');
   }
-  /** Of `fsched` that talks to this node. */
+  /** The environment for an `fsched` command that talks to this node. */
   get environment(): NodeJS.ProcessEnv {
     return { ...process.env, FSCHED_API: this.rest, FSCHED_API_TOKEN_FILE: this.apiTokenFile };
   }
@@ -107,10 +107,10 @@ export class DaemonProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** @param stderr where its log goes to, if not to `logs` */
+  /** @param stderr a file descriptor for the daemon's log. By default, the log is collected in `logs`. */
   async start(more: readonly string[] = [], stderr: 'pipe' | number = 'pipe'): Promise<this> {
     this.mesh ||= `/ip4/127.0.0.1/tcp/${await ownPort()}`;
-    // It listens on each address that it is given.
+    // `--listen` is cumulative, so add the default address only if the test gives none.
     const mesh = this.#flags.includes('--listen') ? [] : ['--listen', this.mesh];
     const ports = [...mesh, '--rest', '127.0.0.1:0'];
     const [program = '', ...args] = [
@@ -153,7 +153,7 @@ export class DaemonProcess {
     return this;
   }
 
-  /** With other flags than before, but for those that all nodes of its cluster have. */
+  /** Starts the node again with new flags. `common` holds the flags that all nodes of its cluster share. */
   restart(own: readonly string[], common: readonly string[] = []): Promise<this> {
     this.#flags = [...common, ...own];
     return this.start();
@@ -168,7 +168,7 @@ export class DaemonProcess {
     return child.exitCode;
   }
 
-  /** With the node's own token, unless the request brings one. */
+  /** Uses the node's own token, unless the request has an Authorization header. */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
     const headers = new Headers(init.headers);
     if (!headers.has('authorization')) headers.set('authorization', `Bearer ${this.#apiToken}`);
@@ -189,7 +189,7 @@ export class DaemonProcess {
     return this.request(path);
   }
 
-  /** A string is JSON already. */
+  /** A string body is sent as it is, and any other value is encoded as JSON. */
   post(path: string, body: unknown, headers: Record<string, string> = {}): Promise<Reply> {
     const all = { 'content-type': 'application/json', ...headers };
     const text = typeof body === 'string' ? body : JSON.stringify(body);
@@ -214,7 +214,7 @@ export class DaemonProcess {
     return reply.json.task_id;
   }
 
-  /** By its own key, as `fsched inspect` does on its machine. */
+  /** Authenticates with the node's own key, as a local `fsched inspect` does. */
   async inspect(): Promise<Inspection> {
     // Loading libp2p is most of a test process's start-up time, and few tests need it.
     const { loadCredential } = await import('../../node/mesh/key-file.ts');
@@ -227,7 +227,7 @@ export class DaemonProcess {
   }
 }
 
-/** Daemons of one test; disposed of, whatever happens, with their directories. */
+/** The daemons of one test. Disposal kills them and removes their directories. */
 export class TestCluster implements AsyncDisposable {
   readonly #root: string;
   readonly nodes: DaemonProcess[] = [];
@@ -240,14 +240,14 @@ export class TestCluster implements AsyncDisposable {
     this.#bundle = bundle;
   }
 
-  /** @param bundle the program that its nodes start with */
+  /** @param bundle the bundle that the nodes run */
   static async create(flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
     const geometry = flags.includes('--llc-geometry') ? [] : GEOMETRY;
     const root = await mkdtemp(join(tmpdir(), 'fsched-test-'));
     return new TestCluster(root, [...geometry, ...PATIENCE, ...IN_A_HURRY, ...flags], bundle);
   }
 
-  /** A cluster of `size` nodes that all know the master and vote if they should. */
+  /** Starts `size` nodes, and waits until all of them see every member and the expected number of voters. */
   static async of(size: number, flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
     const cluster = await TestCluster.create(flags, bundle);
     try {
@@ -274,13 +274,13 @@ export class TestCluster implements AsyncDisposable {
     return this.nodes.filter((node) => node.isUp);
   }
 
-  /** Of the node that is added next, for who wants to put something there before. */
+  /** The data directory of the next node, for tests that prepare it before the node starts. */
   get nextDataDir(): string {
     return join(this.#root, `node-${this.nodes.length + 1}`);
   }
 
   /**
-   * @param root of its data directory, where that shall not lie beside those of the others
+   * @param root the parent of the data directory, if it should differ from that of the other nodes
    * @param command see `DaemonProcess`
    */
   add(
@@ -304,7 +304,7 @@ export class TestCluster implements AsyncDisposable {
     return this.add([...door, ...flags], root, command);
   }
 
-  /** The node that all running nodes, or all of `some`, hold for the master; it is one of them. */
+  /** Waits until the running nodes among `some` agree that one of them is the master, and returns it. */
   master(some: readonly DaemonProcess[] = this.nodes): Promise<DaemonProcess> {
     return eventually('one master that every node knows', async () => {
       const among = some.filter((node) => node.isUp);
@@ -338,7 +338,7 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')));
-    // Of secrets, in memory: what was killed couldn't remove it.
+    // A killed daemon cannot remove its in-memory directory of secrets.
     for (const { dataDir } of this.nodes)
       await rm(`/dev/shm/fsched-${tagOf(join(dataDir, 'work'))}`, { recursive: true, force: true });
     await rm(this.#root, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-/** Data directories as a founder left them: its key, its identity, and a log whose commands a test chooses. */
+/** Creates data directories with a key, an identity and a log whose commands the test chooses. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -9,7 +9,7 @@ import { encodeCommand } from '../../node/state/commands.ts';
 import { openLevelLogStore } from '../../node/store/level-log-store.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 
-/** The peer id that a node has that starts there; makes its key. */
+/** Creates the key in `dataDir` if necessary, and returns the peer id of a node that starts there. */
 export async function peerIdIn(dataDir: string): Promise<string> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   return peerIdFromPrivateKey(await loadKey(join(dataDir, 'peer-key'))).toString();
@@ -17,15 +17,15 @@ export async function peerIdIn(dataDir: string): Promise<string> {
 
 export interface Left {
   readonly founder: boolean;
-  /** Whom it knew. */
+  /** The peers that the node knew. */
   readonly peers: readonly { readonly id: string; readonly addresses: readonly string[] }[];
   readonly configuration: Configuration;
-  /** As entries of the log: see `format1` and `encodeCommand`. */
+  /** Encoded log entries. See `format1` and `encodeCommand`. */
   readonly commands: readonly Uint8Array[];
   readonly tokenFile: string;
 }
 
-/** An identity of format 1, which every version reads. */
+/** Writes the identity in format 1, which every version reads. */
 export async function leaveDataDirectory(dataDir: string, left: Left): Promise<void> {
   const { founder, peers, configuration, commands, tokenFile } = left;
   await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
@@ -40,6 +40,6 @@ export async function leaveDataDirectory(dataDir: string, left: Left): Promise<v
   await writeFile(join(dataDir, 'join-token'), `${tokenFile}\n`, { mode: 0o600 });
 }
 
-/** A command as format 1 had it. */
+/** Encodes a command in format 1. */
 export const format1 = (command: object): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
 export const asEntry = (command: Command): Uint8Array => encodeCommand(command);

@@ -1,4 +1,4 @@
-/** For tests without secrets: a vault that has and takes none. */
+/** A secret service for tests without secrets. It holds none and accepts none. */
 import assert from 'node:assert/strict';
 import type { SecretService } from '../../node/master/access/secret-service.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';

@@ -1,14 +1,18 @@
 /**
- * Ends a test that hangs, and nothing else: no machine is so slow. Tests wait for what they wait for, however long it
- * takes; how fast things are is measured in `test/bench`.
+ * This timeout only ends tests that hang, because no machine is this slow. Tests wait for conditions without asserting
+ * speed, which `test/bench` measures.
  */
 export const HANG_MS = 300_000;
 
 const POLL_MS = 10;
-/** What is looked at computes for each look, and shall get on with what is waited for. */
+/**
+ * Polling uses the CPU of the system under test, so each pause lasts at least the probe's duration divided by this.
+ */
 const LOOK_SHARE = 0.2;
 
-/** Tries until `probe` gives something but null, undefined or false; fails with the last error. */
+/**
+ * Polls until `probe` returns a value other than null, undefined or false. A timeout has the last error as its cause.
+ */
 export async function eventually<T>(
   what: string,
   probe: () => T | null | undefined | false | Promise<T | null | undefined | false>,

@@ -1,6 +1,6 @@
 /**
- * The clock of all tests but the simulator's, which draws the order of events from its seed: it stands still until it
- * is told.
+ * A clock that advances only on request. All tests use it except the simulator, whose seed decides the order of
+ * events.
  */
 import type { Cancel, Clock } from '../../node/lib/ports.ts';
 import { eventually } from './eventually.ts';
@@ -13,7 +13,7 @@ interface Timer {
 }
 
 const EPOCH_MS = 1_700_000_000_000;
-/** So much time passes at once where promises settle in between. */
+/** The step size of `pass`, which lets promises settle between steps. */
 const STEP_MS = 5;
 
 export class FakeClock implements Clock {
@@ -57,7 +57,7 @@ export class FakeClock implements Clock {
     this.#nowMs = end;
   }
 
-  /** As `advance`, in small steps, and what became ready is carried out in between. */
+  /** Like `advance`, but in small steps between which promises settle. */
   async pass(byMs: number): Promise<void> {
     for (const end = this.#nowMs + byMs; this.#nowMs < end; ) {
       this.advance(Math.min(STEP_MS, end - this.#nowMs));
@@ -74,15 +74,15 @@ export class FakeClock implements Clock {
   }
 
   /**
-   * Time passes until `condition` holds, for `limitMs` at most. Then it stands still: what it has set off, such as work
-   * of a real disk, takes as long as it takes.
+   * Advances until `condition` holds, by at most `limitMs`. It then keeps waiting in real time, for work that is
+   * already under way, such as real disk I/O.
    */
   async until(condition: () => boolean, limitMs = 20_000): Promise<void> {
     for (const end = this.#nowMs + limitMs; !condition() && this.#nowMs < end; ) await this.pass(STEP_MS);
     if (!condition()) await eventually(`${condition}, set off within ${limitMs} virtual ms`, condition);
   }
 
-  /** Delays of the timers that are set, ascending. */
+  /** Returns the delays of the pending timers in ascending order. */
   pending(): number[] {
     return this.#sorted().map(({ atMs }) => atMs - this.#nowMs);
   }
@@ -104,7 +104,7 @@ export class FakeClock implements Clock {
   }
 }
 
-/** Lets everything that waits only for promises come to rest. */
+/** Resolves after all pending promise callbacks have run. */
 export function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

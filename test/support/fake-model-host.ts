@@ -1,4 +1,4 @@
-/** A model whose weights are text, which does what the test says. */
+/** A scriptable model host whose weights are text. */
 
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { PredictorInfo, TrainingRequest, TrainingResult } from '../../predictor/types.ts';

@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface';
 
-/** The incoming end of a stream: it says what a test has it say, at once, and takes all answers. */
+/** The inbound end of a stream. It delivers the test's data immediately and accepts everything that is sent. */
 export class FakeStream extends EventTarget {
   status = 'open';
   readStatus = 'readable';
@@ -9,7 +9,7 @@ export class FakeStream extends EventTarget {
   writeBufferLength = 0;
   writableNeedsDrain = false;
 
-  /** As who reads from it takes it. */
+  /** This object, typed as the stream that a handler expects. */
   get stream(): Stream {
     return this as unknown as Stream;
   }

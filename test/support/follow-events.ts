@@ -1,10 +1,10 @@
-/** What real daemons tell of events, to tests that resume where they like. */
+/** Reads the event stream of a real daemon, starting at a position that the test chooses. */
 import assert from 'node:assert/strict';
 import { createParser } from 'eventsource-parser';
 import type { Event } from '../../client/index.ts';
 import type { DaemonProcess } from './daemon-process.ts';
 
-/** Reads until `isLast`, hangs up, and gives what it was told. */
+/** Reads events until `isLast` matches, then disconnects and returns them. */
 export async function follow(
   node: DaemonProcess,
   after: number,

@@ -1,4 +1,4 @@
-/** Consensus frames of a member that means harm, of every kind that could change something if it were believed. */
+/** Hostile consensus frames, of every type that could change a node's state if it were trusted. */
 import type { Message } from '../../node/consensus/messages.ts';
 import type { Entry } from '../../node/consensus/types.ts';
 
@@ -9,7 +9,10 @@ const forged = (term: number, index: number): Entry => ({
   data: new TextEncoder().encode('forged'),
 });
 
-/** As if sent in `term` to a node whose log ends at `index` with an entry of `lastTerm`; the first seven ask to lead. */
+/**
+ * Builds frames in `term` for a node whose last entry has `index` and `lastTerm`. The first seven claim or request
+ * leadership.
+ */
 export const hostileFrames = (term: number, index: number, lastTerm: number): Message[] => [
   {
     type: 'append',

@@ -1,6 +1,6 @@
 /**
- * The launcher that tests start programs by. Who asks for the same of another one sets TEST_LAUNCHER before it loads
- * them: `none`, or a command of a shell in which `$native` is the one of this machine.
+ * The launcher that tests start programs with. To run tests under another one, set TEST_LAUNCHER before loading them:
+ * either `none`, or a shell command in which `$native` is this machine's launcher.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,10 +11,10 @@ import { silentLogger } from './silent-logger.ts';
 
 const { TEST_LAUNCHER: command } = process.env;
 
-/** Whether it is emulated, so that the kernel isn't told all that the launcher says (qemu-user(1)). */
+/** Whether the launcher runs under qemu-user(1), which does not pass every system call on to the kernel. */
 export const IS_EMULATED = command?.startsWith('qemu-') === true;
 
-/** Null: programs are to be started from here. */
+/** Null if programs are spawned directly from this process. */
 export const LAUNCHER_PATH = command === 'none' ? null : await pathOf(command);
 
 async function pathOf(command: string | undefined): Promise<string> {
@@ -24,7 +24,7 @@ async function pathOf(command: string | undefined): Promise<string> {
   return command === undefined ? native.path : scriptOf(`native='${native.path}'\nexec ${command}`);
 }
 
-/** A launcher is started by its path, without arguments. */
+/** Wraps shell commands in a script, because a launcher is started by its path and without arguments. */
 export function scriptOf(lines: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'fsched-test-launcher-'));
   process.once('exit', () => rmSync(folder, { recursive: true }));

@@ -1,11 +1,11 @@
-/** The network in TensorFlow.js, as training computes it: what the product's own loops are compared with. */
+/** The network in TensorFlow.js, as training computes it. It is the reference for the product's own inference code. */
 import type * as core from '@tensorflow/tfjs-core';
 import type { Matrix } from '../../predictor/model/network.ts';
 import type { ModelWeights } from '../../predictor/model/weights-file.ts';
 
 type Tf = typeof core;
 
-/** Weights that the back end holds; give them back with `dispose`. */
+/** Weights held by the TensorFlow backend. Release them with `dispose`. */
 export class LoadedNetworks {
   readonly #tf: Tf;
   readonly #mean: core.Tensor;
@@ -27,7 +27,7 @@ export class LoadedNetworks {
     );
   }
 
-  /** Probabilities by rows of the input: means over the ensemble. */
+  /** Returns the ensemble's mean probabilities for each input row. */
   probabilities({ rows, columns, values }: Matrix): Float32Array {
     const tf = this.#tf;
     const mean = tf.tidy(() => {

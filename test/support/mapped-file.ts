@@ -1,7 +1,7 @@
-/** A program that keeps files on disk by nothing but mappings: no name, no descriptor. */
+/** A program that occupies disk space through memory mappings alone, without a file name or descriptor. */
 import { spawnSync } from 'node:child_process';
 
-/** For `python3 -c`, with a name and MiB: says `mapped`, and goes on until it is killed. */
+/** A script for `python3 -c` that takes a name and a size in MiB. It prints `mapped` and runs until it is killed. */
 export const MAPPER = `
 import ctypes, os, sys, time
 name, size = sys.argv[1], int(sys.argv[2]) << 20
@@ -18,7 +18,7 @@ print('mapped', flush=True)
 time.sleep(1000)
 `;
 
-/** Why a mapping can't be looked into here, or false. */
+/** A reason to skip, or false if this user can inspect mapped files. */
 export const NO_MAPPINGS: string | false = (() => {
   if (process.geteuid?.() !== 0) return 'only root is shown what a mapping is of';
   return spawnSync('python3', ['-c', 'import ctypes']).status === 0

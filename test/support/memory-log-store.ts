@@ -13,13 +13,13 @@ import {
 import type { Lost } from '../../node/consensus/lost.ts';
 import type { Entry, HardState } from '../../node/consensus/types.ts';
 
-/** What is on the platters. */
+/** The durable state, which survives a crash. */
 export class MemoryDisk {
   hardState: HardState = INITIAL_HARD_STATE;
   entries: Entry[] = [];
   base = ORIGIN;
   image: Image | null = null;
-  /** For who keeps it here rather than among the values. */
+  /** The record of a lost log tail, for callers that keep it here and not in `values`. */
   lost: Lost | null = null;
   readonly chunks = new Map<string, Uint8Array>();
   readonly values = new Map<string, Uint8Array>();
@@ -46,7 +46,7 @@ export class MemoryDisk {
       if (Number(key.split('/')[0]) < image.at.index) this.chunks.delete(key);
   }
 
-  /** Its last entries can't be read any more, but it is known that they were there. */
+  /** Drops the last `count` entries as disk damage would, and records the loss in `lost`. */
   loseEnd(count: number): void {
     const { term, commitIndex } = this.hardState;
     const had = this.base.index + this.entries.length;
@@ -76,7 +76,7 @@ interface Pending {
 
 export class MemoryLogStore implements LogStore {
   readonly disk: MemoryDisk;
-  /** Synced at once when true (the default); otherwise by `sync`. */
+  /** If true, writes complete immediately. Otherwise they wait for `sync`. */
   autoSync = true;
   /** When set, every further write fails with it. */
   failure: LogStoreError | null = null;
@@ -134,7 +134,7 @@ export class MemoryLogStore implements LogStore {
     });
   }
 
-  /** Carries out the writes that wait. */
+  /** Completes the pending writes. */
   sync(): void {
     for (const { carryOut, done } of this.#pending.splice(0)) {
       carryOut();
@@ -142,7 +142,7 @@ export class MemoryLogStore implements LogStore {
     }
   }
 
-  /** The machine dies: what wasn't synced is lost, and nobody is told. Open the disk again with a new store. */
+  /** Drops the unsynced writes without settling their promises. Open the returned disk with a new store. */
   crash(): MemoryDisk {
     this.#pending = [];
     this.#closed = true;

@@ -1,4 +1,7 @@
-/** An OpenAPI document as types of TypeScript, for `openapi-fetch`. Knows of JSON Schema what our schemas use. */
+/**
+ * Generates TypeScript types for `openapi-fetch` from an OpenAPI document. It supports only the JSON Schema that we
+ * use.
+ */
 export interface Schema {
   readonly $ref?: string;
   readonly type?: string;
@@ -11,7 +14,7 @@ export interface Schema {
   readonly required?: readonly string[];
   readonly additionalProperties?: Schema;
   readonly default?: unknown;
-  /** What is taken, in words, where the bounds alone don't say it. */
+  /** Describes the accepted values in words, where the bounds alone do not. */
   readonly 'x-expected'?: string;
 }
 type Content = Readonly<Record<string, { readonly schema: Schema }>>;

@@ -1,4 +1,4 @@
-/** A network that nobody else is in, where programs of a test hear each other by multicast. */
+/** A private network namespace in which a test's programs reach each other by multicast. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 
@@ -12,7 +12,7 @@ export class OwnLan implements Disposable {
   }
 
   static async open(): Promise<OwnLan> {
-    // It lasts as long as this process, which ends with its standard input.
+    // This child keeps the namespace alive, and exits when its standard input closes.
     const keeper = spawn('unshare', ['--net', 'sh', '-c', `${UP} && echo up && exec cat`], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
@@ -20,7 +20,7 @@ export class OwnLan implements Disposable {
     return new OwnLan(keeper);
   }
 
-  /** Starts a program there, and becomes it. */
+  /** A command prefix that execs a program in the namespace. */
   get command(): readonly string[] {
     return ['nsenter', `--net=/proc/${this.#keeper.pid}/ns/net`];
   }
@@ -30,7 +30,7 @@ export class OwnLan implements Disposable {
   }
 }
 
-/** Why there can be none here, or false. */
+/** A reason to skip, or false. */
 export const NO_OWN_LAN: string | false =
   spawnSync('unshare', ['--net', 'sh', '-c', UP]).status === 0
     ? false

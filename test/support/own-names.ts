@@ -1,4 +1,6 @@
-/** Names that only the programs of a test know: a file of its own in place of /etc/hosts, which only root can put there. */
+/**
+ * Gives a test's programs private host names by mounting a file over /etc/hosts in a new namespace. This needs root.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,14 +16,14 @@ export class OwnNames implements Disposable {
     this.set({});
   }
 
-  /** Who asks from now on is told this. */
+  /** Replaces the names for all later lookups. */
   set(names: Readonly<Record<string, readonly string[]>>): void {
     const lines = Object.entries(names).flatMap(([name, hosts]) => hosts.map((host) => `${host} ${name}\n`));
-    // In place: it is this file that is mounted.
+    // The file is rewritten in place, because the bind mount refers to its inode.
     writeFileSync(this.#file, `127.0.0.1 localhost\n${lines.join('')}`);
   }
 
-  /** Starts a program that goes by these names, and becomes it. */
+  /** A command prefix that execs a program with these names. */
   get command(): readonly string[] {
     return [...MOUNT, this.#file];
   }
@@ -31,7 +33,7 @@ export class OwnNames implements Disposable {
   }
 }
 
-/** Why there can be none here, or false. */
+/** A reason to skip, or false. */
 export const NO_OWN_NAMES: string | false = (() => {
   using names = new OwnNames();
   const [program = '', ...rest] = names.command;

@@ -1,19 +1,19 @@
 /**
- * Ports of 127.0.0.1 that stay free while nobody listens there. One that the kernel chose (port 0) may go to any
- * connection of the machine once its listener is stopped, and what is started again finds it taken.
+ * Reserves ports of 127.0.0.1 that stay free while no server listens on them. A port that the kernel chose (port 0)
+ * may be given to any outgoing connection once its listener stops, and a restarted server would then find it taken.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** Where the processes of the tests show each other which ports they have taken: by a listener each. */
+/** Test processes mark a port as reserved by listening on the same port at this address. */
 const BOARD = '127.0.0.2';
-/** From here on, and below those that Linux gives to connections. */
+/** The range ends below Linux's ephemeral ports. */
 const FIRST = 10_000;
 const COUNT = 20_000;
 
 let next = process.pid % COUNT;
 
-/** For as long as this process lives. */
+/** Reserves a port until this process exits. */
 export async function ownPort(): Promise<number> {
   for (;;) {
     const port = FIRST + next;

@@ -1,13 +1,13 @@
 /**
- * The unit tests of one room in one process. To load the program and its libraries takes a second or two, far longer
- * than most files of tests: a process for each of them doubled the time of the whole suite.
+ * Runs the unit tests of one module in one process. Loading the program and its libraries takes a second or two, far
+ * longer than most test files, so one process per file would double the suite's time.
  */
 import { readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-/** Runs all test files in the folder beside `file` that has its name: `mesh.test.ts` runs those in `mesh/`. */
+/** Runs all test files in the directory named after `file`: `mesh.test.ts` runs those in `mesh/`. */
 export function testRoom(file: string): void {
   const parent = dirname(file);
   const room = basename(file, '.test.ts');
@@ -18,7 +18,7 @@ export function testRoom(file: string): void {
         `the tests in ${join(parent, entry.name)} never run: add ${entry.name}.test.ts beside it`,
       );
   }
-  // A suite whose body is a promise runs nothing before it is settled: loading doesn't stop the clocks of tests.
+  // An async suite starts its tests only after its body resolves, so loading cannot stall a running test.
   describe(room, async () => {
     const files = readdirSync(join(parent, room), { recursive: true, encoding: 'utf8' });
     for (const name of files.filter((name) => name.endsWith('.test.ts')).sort()) {

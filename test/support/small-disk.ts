@@ -1,4 +1,4 @@
-/** A disk that is soon full: a file system in memory, which only root can mount. */
+/** A small tmpfs for tests of a full disk. Mounting it needs root. */
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, rmdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,13 +7,13 @@ import { join } from 'node:path';
 export class SmallDisk implements Disposable {
   readonly path: string;
 
-  /** @param files that there can be. @default far more than there is room for */
+  /** @param files the maximum number of inodes, or null for the default, which tests never reach */
   constructor(bytes: number, files: number | null = null) {
     this.path = mkdtempSync(join(tmpdir(), 'fsched-disk-'));
     mount(this.path, `size=${bytes},mode=0755${files === null ? '' : `,nr_inodes=${files}`}`);
   }
 
-  /** Until there is no room for another byte, and no other file where these are limited. */
+  /** Uses up all bytes, and all inodes if they are limited. */
   fill(): void {
     for (let size = 1024 ** 2; size > 0; size >>= 1) {
       while (succeeds(() => appendFileSync(join(this.path, 'filler'), Buffer.alloc(size, 1))));
@@ -23,13 +23,13 @@ export class SmallDisk implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // Lazily: what still stands in there must not leave it mounted.
+    // The unmount is lazy, so that a process that still uses the disk cannot keep it mounted.
     spawnSync('umount', ['-l', this.path]);
     rmdirSync(this.path);
   }
 }
 
-/** Where they aren't limited. */
+/** Bounds the filler files when inodes are not limited. */
 const MOST_FILES = 100;
 
 function succeeds(work: () => void): boolean {
@@ -50,7 +50,7 @@ function mount(path: string, options: string): void {
   throw new Error(`no small disk could be mounted: ${stderr}`);
 }
 
-/** Why there can be none here, or false. */
+/** A reason to skip, or false. */
 export const NO_SMALL_DISK: string | false = (() => {
   try {
     new SmallDisk(1024 ** 2)[Symbol.dispose]();

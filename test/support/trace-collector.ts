@@ -1,4 +1,4 @@
-/** A collector of traces: takes OTLP as JSON over HTTP, and keeps all spans. */
+/** A mock trace collector that accepts OTLP as JSON over HTTP and stores all spans. */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -6,10 +6,10 @@ import { text } from 'node:stream/consumers';
 export interface ToldSpan {
   readonly traceId: string;
   readonly spanId: string;
-  /** Empty: it begins its trace. */
+  /** Empty for the root span of a trace. */
   readonly parentSpanId: string;
   readonly name: string;
-  /** By `fsched.node.name`. */
+  /** The attribute `fsched.node.name`. */
   readonly node: string;
   readonly fromMs: number;
   readonly toMs: number;
@@ -29,7 +29,7 @@ const valuesOf = (attributes: readonly Attribute[] = []): Record<string, string 
 
 export class TraceCollector implements AsyncDisposable {
   readonly spans: ToldSpan[] = [];
-  /** What is said to who brings spans. */
+  /** The status of the responses to exporters. */
   status = 200;
   readonly #server: Server;
 
@@ -51,7 +51,7 @@ export class TraceCollector implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  // biome-ignore lint/suspicious/noExplicitAny: as the protocol has it
+  // biome-ignore lint/suspicious/noExplicitAny: the OTLP request has no types here
   #take({ resourceSpans }: any): void {
     for (const { resource, scopeSpans } of resourceSpans) {
       const node = String(valuesOf(resource.attributes)['fsched.node.name']);

@@ -1,4 +1,4 @@
-// With the letters of the reader's system: there is nothing to load, and nothing moves when it comes.
+// Uses system fonts, which need no download and cause no layout shift.
 import theme from 'vitepress/theme-without-fonts';
 import './style.css';
 

@@ -1,4 +1,4 @@
-/** `node bare-spawn.mjs PROGRAM RUNS AT_ONCE` starts it so often, and prints how long that took. */
+/** `node bare-spawn.mjs PROGRAM RUNS AT_ONCE` spawns the program RUNS times and prints the timings. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 

@@ -1,4 +1,4 @@
-/** The program without any scheduler: what all others are measured by. */
+/** The baseline for all schedulers: spawning the program directly. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,7 +12,7 @@ function bare(name: string, interpreter: string, script: string, missing: () => 
     missing,
     async start(stack) {
       const program = await writeProgram(await temporaryDirectory(stack, 'bare'));
-      // A small process of its own: the larger the one that forks, the longer it takes.
+      // A small separate process spawns the program, because forking a large process takes longer.
       return async (runs, clients) => {
         const args = [join(import.meta.dirname, script), program, runs, Math.min(clients, AT_ONCE)];
         const { stdout } = await promisify(execFile)(interpreter, args.map(String));

@@ -1,6 +1,7 @@
 /**
- * Programs tell their end by a named pipe. The clients of most peers look only every second or two whether a run is
- * over, which would be measured instead of the peer. It favours them: what they do after the program isn't waited for.
+ * Detects the end of a program through a named pipe. The clients of most peers poll only every second or two, and that
+ * interval would dominate the measurement. The pipe favours the peers, because their work after the program's exit is
+ * not counted.
  */
 import { execFileSync } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -10,10 +11,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Measure, measureOf, writeProgram } from './system.ts';
 
-/** No peer takes so long: the program never ran. */
+/** No peer is this slow, so after this time the program is assumed never to have run. */
 const LOST_MS = 60_000;
 
-/** @param order has the peer run a command, and may return before it does */
+/** @param order submits a command to the peer, and may return before the command runs */
 export async function measureByPipe(
   stack: AsyncDisposableStack,
   directory: string,
@@ -22,7 +23,7 @@ export async function measureByPipe(
   const program = await writeProgram(directory);
   const pipe = join(directory, 'ended');
   execFileSync('mkfifo', [pipe]);
-  // Open for writing, too: it doesn't end when the only program that has it open does.
+  // Opening it for writing too prevents an end of file each time that a program closes the pipe.
   const socket = new Socket({ fd: openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK), writable: false });
   stack.defer(() => void socket.destroy());
   const ends = new EventEmitter().setMaxListeners(0);

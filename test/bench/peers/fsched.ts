@@ -1,4 +1,4 @@
-/** Ours, as it is shipped: asked by REST, it answers when the run has ended and its result is committed. */
+/** fsched with default settings. Its REST response comes after the run has finished and its result is committed. */
 import assert from 'node:assert/strict';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { submitterTo } from '../submitter.ts';

@@ -1,4 +1,4 @@
-/** A task of graphile-worker: its payload is a command. */
+/** A graphile-worker task whose payload is a command line. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 

@@ -1,4 +1,4 @@
-/** graphile-worker, whose queue is a table of PostgreSQL; a task of it spawns the program. */
+/** graphile-worker, which keeps its queue in a PostgreSQL table. One of its tasks spawns the program. */
 import { execFileSync } from 'node:child_process';
 import { chownSync, existsSync, readdirSync } from 'node:fs';
 import { copyFile, mkdir, readFile } from 'node:fs/promises';
@@ -27,7 +27,9 @@ function findPostgres(program: string): string | null {
   );
 }
 
-/** By a socket in its directory only. It refuses to be root, and is then the user that Debian made for it. */
+/**
+ * Listens only on a Unix socket in its directory. PostgreSQL refuses to run as root, so root starts it as `postgres`.
+ */
 export async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
   const directory = await temporaryDirectory(stack, 'postgres');
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }));
@@ -38,10 +40,10 @@ export async function startPostgres(stack: AsyncDisposableStack): Promise<string
   const initdb = ['--pgdata', data, '--username', 'postgres', '--auth', 'trust', '--no-sync'];
   runStep([findPostgres('initdb') ?? '', ...initdb], options);
   const listen = ['-k', directory, '-c', 'listen_addresses='];
-  // SIGTERM lets its clients leave first, who hold anything else for an error.
+  // SIGTERM waits for the clients to disconnect. They treat any other shutdown as an error.
   const command = [findPostgres('postgres') ?? '', '-D', data, ...listen];
   const server = await startServer(stack, command, options, 'SIGTERM');
-  // Where pg_ctl looks, too.
+  // pg_ctl reads the server's status from this file too.
   const status = join(data, 'postmaster.pid');
   await untilReady(server, async () => (await readFile(status, 'utf8')).includes('\nready'));
   return `postgres://postgres@/postgres?host=${encodeURIComponent(directory)}`;

@@ -1,6 +1,6 @@
 /**
- * HyperQueue's server and one worker, as its Python package starts them: it keeps its queue in memory. The server
- * listens on all addresses and can't be told not to, so it gets a network of its own, which has loopback only.
+ * HyperQueue's server and one worker, as its Python package starts them. The queue is kept in memory. The server
+ * always listens on all addresses, so it runs in a network namespace that has only loopback.
  */
 import { once } from 'node:events';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** pueue, whose daemon looks for work every 300 ms and writes its queue to a file that isn't synced. */
+/** pueue, whose daemon polls for work every 300 ms and writes its queue to a file without syncing it. */
 import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ export const PUEUE: System = {
     const directory = await temporaryDirectory(stack, 'pueue');
     const config = join(directory, 'pueue.yml');
     const shared = { pueue_directory: directory, runtime_directory: directory, use_unix_socket: true };
-    // JSON is YAML, too.
+    // JSON is valid YAML.
     await writeFile(config, JSON.stringify({ shared }));
     const daemon = await startServer(stack, ['pueued', '--config', config]);
     const pueue = (...args: readonly string[]) =>

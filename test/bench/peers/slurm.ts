@@ -1,6 +1,6 @@
 /**
- * Slurm, its controller and one node on this machine, with a munge of their own. Everything that isn't about where
- * they are is left as it is by default, but for control groups: those belong to the services of the machine.
+ * A local Slurm controller and one node, with their own munge daemon. Apart from paths and addresses, the settings are
+ * the defaults, except that cgroups are off because the machine's services own them.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -47,7 +47,7 @@ async function startMunge(stack: AsyncDisposableStack, directory: string): Promi
   await writeFile(key, randomBytes(128), { mode: 0o600 });
   const files = { socket, 'key-file': key, 'pid-file': `${socket}.pid`, 'seed-file': `${socket}.seed` };
   const flags = Object.entries(files).map(([flag, path]) => `--${flag}=${path}`);
-  // By force, since nobody else can reach its socket.
+  // --force skips the permission checks, which is safe because no other user can reach the socket.
   const server = await startServer(stack, [findProgram('munged') ?? '', '--foreground', '--force', ...flags]);
   await untilReady(server, async () => existsSync(socket));
   return socket;
@@ -71,7 +71,7 @@ export const SLURM: System = {
       const { stdout } = await ask('sinfo', ['--noheader', '--format=%T'], options);
       return stdout.trim() === 'idle';
     });
-    // What carries a job out outlives the node until it has told the controller of the end.
+    // A job's step daemon outlives slurmd until it has reported to the controller, so wait for all jobs first.
     stack.defer(async () => {
       await eventually('the end of all jobs of Slurm', async () => {
         const { stdout } = await ask('squeue', ['--noheader', '--states=all'], options);

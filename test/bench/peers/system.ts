@@ -1,32 +1,32 @@
-/** What `runs.ts` measures: ways to have a small program run, each started alone and asked for the same. */
+/** The interface of the systems that `runs.ts` compares. Each is started alone and runs the same small program. */
 import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 
-/** Each system runs at most so many programs at a time. */
+/** The maximum number of programs that each system runs concurrently. */
 export const AT_ONCE = availableParallelism();
 
 export interface Timing {
-  /** Of each run, from the order to its end. */
+  /** The latency of each run, from submission to completion. */
   readonly ms: readonly number[];
-  /** For all of them. */
+  /** The total time of all runs. */
   readonly seconds: number;
 }
 
-/** Has a program run `runs` times, by `clients` that each wait for the end of one run before they order the next. */
+/** Runs the program `runs` times. Each of the `clients` waits for its run to finish before it submits the next. */
 export type Measure = (runs: number, clients: number) => Promise<Timing>;
 
 export interface System {
   readonly name: string;
-  /** A sentence that says what to install for it; null where nothing is missing. */
+  /** Returns installation instructions, or null if the system is installed. */
   missing(): string | null;
-  /** Gets it from a registry into the cache of this user. */
+  /** Installs the system from a registry into the user's cache. */
   install?(): void;
-  /** The stack ends all that it starts, and removes what that wrote. */
+  /** Disposing of the stack stops the system's processes and removes their files. */
   start(stack: AsyncDisposableStack): Promise<Measure>;
 }
 
-/** Does nothing but tell the pipe that is its second argument, if there is one, that run number `$1` ended. */
+/** Only writes the run number `$1` to the pipe `$2`, if one is given. */
 export const PROGRAM = '#!/bin/sh\n[ -z "$2" ] || echo "$1" >"$2"\n';
 
 export async function writeProgram(directory: string): Promise<string> {

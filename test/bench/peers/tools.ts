@@ -1,4 +1,4 @@
-/** Where programs of peers are: in the PATH, or in a cache of this user that `--install` fills. */
+/** Finds the peers' programs on PATH, or in the user's cache that `--install` fills. */
 import { type ExecFileSyncOptions, execFileSync } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
@@ -6,10 +6,10 @@ import { delimiter, join } from 'node:path';
 
 export const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', 'bench');
 
-/** Servers lie where only the PATH of root may look. */
+/** These directories hold servers, and may be on root's PATH only. */
 const SERVERS = ['/usr/local/sbin', '/usr/sbin'];
 
-/** @param more directories where it may lie, too */
+/** @param more additional directories to search */
 export function findProgram(name: string, more: readonly string[] = []): string | null {
   const directories = [...(process.env.PATH ?? '').split(delimiter), ...SERVERS, ...more];
   return directories.map((directory) => join(directory, name)).find(isProgram) ?? null;
@@ -24,7 +24,7 @@ export function isProgram(path: string): boolean {
   }
 }
 
-/** What it says goes to standard error: standard output belongs to the table. */
+/** Sends the program's output to standard error, because standard output is reserved for the table. */
 export function runStep([program = '', ...args]: readonly string[], options: ExecFileSyncOptions = {}): void {
   execFileSync(program, args, { stdio: ['ignore', 2, 2], ...options });
 }

@@ -40,7 +40,7 @@ interface Site {
 interface Hosted {
   readonly callee: CalledFunction;
   readonly sites: Map<number, Site>;
-  /** Queued and running calls: now, and at the most in this period of reports and the previous one. */
+  /** Queued and running calls: the current number, and the peak over this reporting period and the previous one. */
   calls: number;
   peaks: [number, number];
 }

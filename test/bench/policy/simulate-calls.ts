@@ -18,7 +18,7 @@ export interface Seat {
 }
 
 export interface CallSeat extends Seat {
-  /** The call has used so much more CPU time. */
+  /** Reports `cpuMs` of additional CPU time that the call has used. */
   onCpu?(cpuMs: number): void;
   /** Ends the call. Returns whether its response would say that it was guaranteed. */
   end(cpuMs: number): boolean;

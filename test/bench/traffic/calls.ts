@@ -101,7 +101,7 @@ export async function repeatFor(
 export const isServed = ({ status }: Outcome): boolean => status === 200;
 const isRefused = ({ status }: Outcome): boolean => status === 429 || status === 503;
 
-/** Of the calls that were served. */
+/** The latency quantile of the calls that were served. */
 export const latencyAt = (outcomes: readonly Outcome[], share: number): number =>
   quantile(
     outcomes.filter(isServed).map(({ latencyMs }) => latencyMs),

@@ -1,8 +1,10 @@
 /**
- * A large cluster in virtual time. Of production are the master's scheduler with its queue, shares, limits and
- * placement, dispatch, reconciliation and the desk for reports; the tables; the board of capacities and what nodes
- * gossip, and when; the choice of ways; and the allocator of each node. Left out: the log (a change is committed at
- * once), the network but for nodes that don't answer, spare ways, and the model: all curves are known.
+ * A large cluster in virtual time. These parts are production code: the master's scheduler (queue, shares, limits and
+ * placement), dispatch, reconciliation, report handling, the cluster state, gossip and its cache, the choice of ways,
+ * and each node's way allocator.
+ *
+ * The rest is simplified. Commands commit immediately, the network models only unreachable nodes, spare ways are not
+ * allocated, and all curves are known without a model.
  */
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
@@ -33,20 +35,20 @@ import { Machine, type MachineOptions, WAYS } from './machine.ts';
 
 const TERM = 1;
 const TIME_LIMIT_MS = 3_600_000;
-/** Until it is known that nobody answers. */
+/** The time until a connection to a dead node is refused. */
 const REFUSAL_MS = 3;
-/** Of so many notices one is encoded, to know how long they are. */
+/** One notice in this many is encoded, to estimate the gossip volume. */
 const WEIGHED = 16;
-/** A run that lasts longer is lent spare ways by its node, and chooses none to be generous with (`way-planner.ts`). */
+/** A longer run gets spare ways from its node, so the planner adds none for generosity (`way-planner.ts`). */
 const LONG_MS = 2_000;
 
-/** By ways, relative to the whole cache. */
+/** The slowdown for each number of ways, relative to the whole cache. */
 export type Slowdowns = readonly number[];
 
 export interface Work {
   readonly taskId: string;
   readonly tenant: string;
-  /** With the whole cache. */
+  /** The duration with the whole cache. */
   readonly lengthMs: number;
   readonly slowdown: Slowdowns;
 }
@@ -61,11 +63,11 @@ export interface ClusterOptions {
 export interface ClusterDependencies {
   readonly clock: EventClock;
   readonly random: Prng;
-  /** A run that was accepted is over. */
+  /** Called when an accepted run finishes. */
   readonly onOver: (run: Run, work: Work) => void;
 }
 
-/** The log takes 4,096 members; what decides for them may be asked about more. */
+/** Bypasses the limit of 4,096 members, so that the scheduler can be tested with more. */
 class WideStateStore extends StateStore {
   readonly #all = new Map<string, Member>();
   #list: readonly Member[] = [];
@@ -96,7 +98,7 @@ export class Cluster {
   readonly #statusCache: NodeStatusCache;
   readonly #outlook: ClusterCapacity;
   readonly #gossipers = new Map<string, Gossiper>();
-  /** Of runs that aren't over. */
+  /** The work of unfinished runs, by run id. */
   readonly #work = new Map<string, Work>();
   #applied = 0;
   #made = 0;
@@ -166,7 +168,7 @@ export class Cluster {
     this.scheduler.stop();
   }
 
-  /** Runs that were accepted and aren't over. */
+  /** The number of accepted runs that have not finished. */
   get open(): number {
     return this.#work.size;
   }
@@ -175,7 +177,7 @@ export class Cluster {
     return this.scheduler.queueLength();
   }
 
-  /** False: it was refused, since too many wait. */
+  /** Returns false if the run is refused because the queue is full. */
   async submit(work: Work): Promise<boolean> {
     const id = `r${++this.#made}`;
     this.#work.set(id, work);
@@ -220,7 +222,7 @@ export class Cluster {
     });
   }
 
-  /** As the daemon does it, from each start on. */
+  /** Starts a new gossiper, as the daemon does at each start. */
   #gossip(machine: Machine): void {
     const { clock } = this.#deps;
     const gossiper = new Gossiper({
@@ -268,7 +270,7 @@ const taskOf = (id: string): Extract<Command, { type: 'task-create' }>['task'] =
   ...{ secrets: [], createdAtMs: 1 },
 });
 
-/** Without it the tables keep no times of runs. */
+/** The cluster state records the duration of a run only if its result names the cache. */
 const LLC = { ways: WAYS, wayBytes: 1 << 20, cpuModel: 'simulated' };
 const NOTHING = { bytes: new Uint8Array(), truncated: false };
 
@@ -290,5 +292,4 @@ function reportOf(
   };
 }
 
-/** Whose run it was. */
 export const ownerOf = ({ spec }: Run): string => tenantOf(spec);

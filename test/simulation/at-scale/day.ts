@@ -1,4 +1,4 @@
-/** A day, or a part of one, of a large cluster: what is asked of it, what goes wrong, and what came of it. */
+/** Simulates up to a day of a large cluster: its load, its faults and the resulting statistics. */
 import type { CurveSet } from '../../../predictor/dataset/types.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { type Prng, prng } from '../prng.ts';
@@ -13,20 +13,20 @@ const MIDNIGHT_MS = 1_700_006_400_000;
 const TENANTS = 16;
 const FUNCTIONS_A_NODE = 2;
 const FUNCTIONS = { least: 200, most: 2_000 } as const;
-/** For so long runs may still end when no more come. */
+/** The time that runs get to finish after the last arrival. */
 const PATIENCE_MS = 6 * HOUR_MS;
 const LOOK_MS = 1_000;
 
-/** What may go wrong; each with the numbers that it has below. */
+/** The kinds of fault. Their parameters follow below. */
 export const FAULTS = ['vanishing', 'lying', 'slow', 'flood', 'clocks'] as const;
 export type Fault = (typeof FAULTS)[number];
 
-/** One in so many nodes, beginning with the one of that number: none is the master. */
+/** A fault affects every `oneIn`-th node, starting at index `from`, which spares the master. */
 const VANISHING = { oneIn: 10, from: 3, shortestMs: 20_000, longestMs: 300_000 } as const;
 const LYING = { oneIn: 20, from: 1 } as const;
 const SLOW = { oneIn: 50, from: 2, times: 100 } as const;
 const MOST_AHEAD_MS = 120_000;
-/** In the middle third one tenant asks for so many runs a second and node: more than there is room for. */
+/** In the middle third of the day, one tenant submits `runs` per second and node, which exceeds the capacity. */
 const FLOOD = { runs: 12, everyMs: 250, lengthMs: 1_000 } as const;
 export const FLOODER = 'flooder';
 
@@ -34,7 +34,7 @@ export interface DayOptions {
   readonly nodes: number;
   readonly hours: number;
   readonly seed: number;
-  /** Of the cluster that is asked for at the peak of the day. */
+  /** The share of the cluster's capacity that is demanded at the daily peak. */
   readonly load: number;
   readonly queueLimit: number;
   readonly faults: readonly Fault[];
@@ -43,17 +43,17 @@ export interface DayOptions {
 export interface DayResult extends DayOptions {
   readonly submitted: number;
   readonly refused: number;
-  /** Of tenants that don't flood. */
+  /** Refused runs of the tenants that do not flood. */
   readonly refusedOfOthers: number;
   readonly succeeded: number;
-  /** They took longer than an hour. */
+  /** Runs that exceeded the time limit of one hour. */
   readonly timedOut: number;
-  /** Their nodes were lost again and again, or they were taken for the cause. */
+  /** Runs that repeatedly lost their node, or were blamed for crashing nodes. */
   readonly givenUp: number;
-  /** Accepted, and never over. */
+  /** Runs that were accepted and never finished. */
   readonly lost: number;
   readonly repeated: number;
-  /** Shares of what there is, over the time. */
+  /** Utilization from 0 to 1, averaged over time. */
   readonly waysInUse: number;
   readonly cpusInUse: number;
   readonly waitMs: {
@@ -65,16 +65,16 @@ export interface DayResult extends DayOptions {
   /** Relative to the whole cache. */
   readonly slowdown: { readonly median: number; readonly p99: number };
   readonly longestQueue: number;
-  /** Of the shares of their time in which runs of a tenant don't wait. */
+  /** Jain's index over the tenants' ratios of execution time to execution plus queue time. */
   readonly fairness: number;
-  /** That a node hears, if each message comes once. */
+  /** The gossip that one node receives, assuming no duplicates. */
   readonly gossip: { readonly messagesPerSecond: number; readonly bytesPerSecond: number };
 }
 
 export interface DayDependencies {
   readonly curves: CurveSet;
   readonly progress?: (hours: number) => void;
-  /** Each run that is over. */
+  /** Called for each finished run. */
   readonly onOver?: (run: Run) => void;
 }
 
@@ -93,7 +93,7 @@ class Day {
   readonly #slowdowns: readonly Slowdowns[];
   readonly #endMs: number;
   readonly #waits = new Tally();
-  /** In thousandths. */
+  /** Slowdowns in thousandths. */
   readonly #slower = new Tally();
   readonly #tenants = new Map<string, { lengthMs: number; waitMs: number }>();
   readonly #count = {
@@ -142,7 +142,7 @@ class Day {
   async play(): Promise<DayResult> {
     const { hours, faults } = this.#options;
     this.#cluster.start();
-    // Nodes tell of themselves before anybody comes.
+    // `start` has published every node's capacity, so it is known before the first arrival.
     this.#expectNext(arrivals(this.#trace, beginOf(hours), this.#random.fork()));
     this.#clock.every(LOOK_MS, () => {
       this.#longestQueue = Math.max(this.#longestQueue, this.#cluster.queued);
@@ -220,7 +220,7 @@ class Day {
     had.lengthMs += lengthMs;
     had.waitMs += waitMs;
     this.#tenants.set(ownerOf(run), had);
-    // What comes after the end doesn't count.
+    // Utilization excludes the time after the end of the day.
     const nowMs = this.#clock.monotonicMs();
     const countedMs = Math.max(0, tookMs - Math.max(0, nowMs - this.#endMs));
     this.#had.wayMs += countedMs * assignment.ways;
@@ -253,7 +253,7 @@ class Day {
 const isOneOf = ({ oneIn, from }: { readonly oneIn: number; readonly from: number }, at: number): boolean =>
   at % oneIn === from;
 
-/** Of each curve, for 1, 2, … ways. */
+/** Returns each curve's slowdown with 1, 2, … ways. */
 function slowdownsOf({ geometry, curves }: CurveSet): readonly Slowdowns[] {
   return curves.map(({ points }) => {
     const whole = points.find(({ ways }) => ways === geometry.ways)?.seconds ?? 1;
@@ -263,7 +263,7 @@ function slowdownsOf({ geometry, curves }: CurveSet): readonly Slowdowns[] {
   });
 }
 
-/** The fewest ways with which a run is as quick as it should be. */
+/** The fewest ways that keep the slowdown within 5 %. */
 const waysFor = (slowdown: Slowdowns): number =>
   1 +
   Math.max(

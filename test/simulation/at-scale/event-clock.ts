@@ -1,11 +1,11 @@
-/** A virtual clock for very many timers: time jumps from one that is due to the next. */
+/** A virtual clock for very many timers. Time jumps from one due timer to the next. */
 import { Heap, type Heaped } from '../../../node/lib/heap.ts';
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { settled } from '../../support/fake-clock.ts';
 
 interface Timer extends Heaped {
   readonly atMs: number;
-  /** Of two that are due at once the first that was set comes first. */
+  /** Timers that are due at the same time fire in the order of their creation. */
   readonly number: number;
   readonly task: () => void;
 }
@@ -18,7 +18,7 @@ export class EventClock implements Clock {
   #passedMs = 0;
   #made = 0;
 
-  /** @param startMs since the epoch */
+  /** @param startMs the initial wall-clock time, in ms since the epoch */
   constructor(startMs: number) {
     this.#startMs = startMs;
   }
@@ -54,7 +54,7 @@ export class EventClock implements Clock {
     return () => stop();
   }
 
-  /** Carries out all that is due until then, each at its time, with what its promises lead to. */
+  /** Fires every timer that is due by `untilMs`, and lets promises settle after each instant. */
   async run(untilMs: number): Promise<void> {
     for (
       let next = this.#timers.first;

@@ -1,4 +1,4 @@
-/** Draws how a cluster does by its number of nodes, one panel for each thing that is told. Pure. */
+/** Plots the simulation's results against the number of nodes, with one panel per metric. Pure. */
 import { svgPage } from '../../../predictor/svg-page.ts';
 import type { DayResult } from './day.ts';
 

@@ -1,6 +1,6 @@
 /**
- * A machine that carries out runs in virtual time. Its ways are lent by the allocator of production; how long a
- * program takes with so many of them is what its curve says, and nothing else disturbs it.
+ * A machine that executes runs in virtual time. The production allocator assigns its ways. A run's duration follows
+ * from its curve and its ways, without any other interference.
  */
 
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
@@ -15,28 +15,31 @@ import { domainOf, noticeOf, shareOf } from '../../builders/nouns.ts';
 
 export const WAYS = 16;
 export const CPUS = 8;
-/** Classes of service, one of which is the kernel's own. */
+/** The number of classes of service. The kernel reserves one. */
 const CLOSIDS = 15;
 const WAY_BYTES = 2 ** 17;
 const CPU_IDS = Array.from({ length: CPUS }, (_, id) => id);
-/** What a machine says that it has which lies. */
+/** The capacity that a lying machine advertises. */
 const CLAIMED = { ways: 64, freeWays: 64, cpus: Array.from({ length: 256 }, (_, id) => id) } as const;
 
 export interface MachineOptions {
   readonly id: string;
-  /** How many times longer programs take there. */
+  /** The factor by which programs are slower on this machine. */
   readonly slowness: number;
   /** How far its clock is ahead. */
   readonly aheadMs: number;
-  /** Whether it says that it has more than it has. */
+  /** Whether it advertises more capacity than it has. */
   readonly lies: boolean;
 }
 
 export interface MachineDependencies {
   readonly clock: Clock;
-  /** How long a run takes with so many ways. */
+  /** Returns the duration of a run with this number of ways. */
   readonly lengthMs: (runId: string, ways: number) => number;
-  /** Resolves when a master has taken it. @param tookMs by the machine's own watch */
+  /**
+   * Resolves when the master has accepted the report.
+   * @param tookMs the duration on the machine's own clock
+   */
   readonly report: (dispatch: Dispatch, startedAtMs: number, tookMs: number) => Promise<unknown>;
 }
 
@@ -50,12 +53,11 @@ export class Machine {
   readonly changed = new Signal();
   readonly #deps: MachineDependencies;
   readonly #attempts = new Map<string, Attempt>();
-  /** What is over, and not yet known to the master. */
+  /** Finished attempts whose reports the master has not accepted yet. */
   readonly #reporting = new Set<Dispatch>();
   #ways: WayState = nothingLent();
   #known = { state: this.#ways, free: largestLoan(this.#ways, 0) };
   #bootedAtMs: number;
-  /** Whether anybody can reach it. */
   #isUp = true;
 
   constructor(options: MachineOptions, dependencies: MachineDependencies) {
@@ -72,7 +74,7 @@ export class Machine {
     return this.#deps.clock.nowMs() + this.options.aheadMs;
   }
 
-  /** With all that run there. */
+  /** Crashes the machine, which loses all its attempts. */
   vanish(): void {
     this.#isUp = false;
     for (const { end } of this.#attempts.values()) end();
@@ -125,7 +127,7 @@ export class Machine {
     });
   }
 
-  /** What was found out of a state stays true. */
+  /** The result is cached, because a way state is immutable. */
   #freeWays(): number {
     if (this.#known.state !== this.#ways)
       this.#known = { state: this.#ways, free: largestLoan(this.#ways, 0) };
@@ -158,7 +160,7 @@ export class Machine {
     return { type: 'ok' };
   }
 
-  /** Whoever waits in the pool for a partition may get one then. */
+  /** Releases the run's ways, which may promote runs from the shared pool to their own partitions. */
   #free(runId: string): void {
     const attempt = this.#attempts.get(runId);
     if (attempt === undefined) return;

@@ -1,8 +1,11 @@
 /**
- * npm run simulate:cluster -- [--nodes 1000] [--hours 24] [--seed 1] [--load 0.7] [--queue 1024]
- *   [--faults KINDS] [--json] [--svg FILE]
- * A day of a large cluster in virtual time; the same figures for the same seed. Several numbers of nodes, separated by
- * commas, are simulated one after the other, and drawn together. Kinds of faults stand in `day.ts`, or `all`.
+ * Simulates a day of a large cluster in virtual time. The same seed gives the same figures.
+ *
+ *     npm run simulate:cluster -- [--nodes 1000] [--hours 24] [--seed 1] [--load 0.7] [--queue 1024]
+ *       [--faults KINDS] [--json] [--svg FILE]
+ *
+ * `--nodes` takes comma-separated sizes, which are simulated in turn and plotted together. `--faults` takes the kinds
+ * in `day.ts`, or `all`.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
-/** What came of a simulated day, counted as it goes: of a run nothing is kept but how long it took. */
+/** Streaming statistics for a simulated day, so that finished runs need not be retained. */
 
-/** How often each whole number occurred: exact, and small where many are the same. */
+/** An exact histogram of integers, which is small when many values repeat. */
 export class Tally {
   readonly #counts = new Map<number, number>();
   #count = 0;
@@ -21,7 +21,7 @@ export class Tally {
     return this.#count === 0 ? 0 : this.#sum / this.#count;
   }
 
-  /** @param share of all that are no more: 0.5 for the median */
+  /** @param share the fraction of values at or below the result: 0.5 gives the median */
   quantile(share: number): number {
     let left = Math.max(1, Math.ceil(share * this.#count));
     for (const value of [...this.#counts.keys()].sort((one, other) => one - other)) {
@@ -32,7 +32,9 @@ export class Tally {
   }
 }
 
-/** 1: all have the same; 1/n: one of n has all (Jain, Chiu and Hawe, 1984). */
+/**
+ * Jain's fairness index: 1 if all shares are equal, and 1/n if one of n has everything (Jain, Chiu and Hawe, 1984).
+ */
 export function fairness(shares: readonly number[]): number {
   const sum = shares.reduce((total, each) => total + each, 0);
   const squares = shares.reduce((total, each) => total + each * each, 0);

@@ -1,45 +1,45 @@
 /**
- * What a cluster of functions is asked for, with the shape that was published of Azure Functions: Shahrad et al.,
- * "Serverless in the Wild", USENIX ATC 2020 (sections 3.3 and 3.4). Taken from there:
+ * Generates a workload with the published shape of Azure Functions: Shahrad et al., "Serverless in the Wild", USENIX
+ * ATC 2020, sections 3.3 and 3.4. These properties come from the paper:
  *
- * - how often functions run: 45 % of the applications at most once an hour, 81 % at most once a minute. A log-normal
- *   distribution through both has the other 19 % make more than 99.6 % of all runs, as they do there;
- * - how long: the average time of functions is log-normal, with a log mean of -0.38 and a sigma of 2.36, in seconds;
- * - the day: half of the peak is always there, the rest comes and goes with it;
- * - bursts: 40 % of the applications have times between runs that vary by more than their mean.
+ * - Rates: 45 % of applications run at most once an hour, and 81 % at most once a minute. With a log-normal
+ *   distribution through both points, the other 19 % make more than 99.6 % of all runs, as in the paper.
+ * - Durations: the mean duration in seconds is log-normal, with a log mean of -0.38 and a sigma of 2.36.
+ * - Daily cycle: half of the peak load is constant, and the rest follows the time of day.
+ * - Bursts: for 40 % of applications, the standard deviation of the inter-arrival time exceeds its mean.
  *
- * Assumed: the size of bursts, how far single runs are from the average, and which tenant has which function. How
- * much cache they need is that of the functions of the data set (`predictor/data/`).
+ * Burst sizes, the spread of single runs around the mean, and the assignment to tenants are assumptions. The cache
+ * curves come from the data set in `predictor/data/`.
  */
 import type { Prng } from '../prng.ts';
 
 const HOUR_S = 3_600;
 const DAY_S = 24 * HOUR_S;
-/** Log mean and sigma of the runs an hour. */
+/** The log mean and sigma of a function's runs per hour. */
 const RATE = { mean: 0.513, sigma: 4.08 } as const;
-/** Of the seconds that a run takes with the whole cache. */
+/** The log mean and sigma of a function's duration in seconds, with the whole cache. */
 const TIME = { mean: -0.38, sigma: 2.36 } as const;
-/** As their time limit has it. */
+/** Durations are capped, as a time limit would cap them. */
 const LONGEST_S = 600;
-/** One function would else be the whole cluster. */
+/** Caps a function's share of all runs. Otherwise one function would dominate the cluster. */
 const LARGEST_SHARE = 0.02;
 const ROUNDS = 20;
 const BURSTY = 0.4;
 const BURST_RUNS = 8;
-/** Sigma of the log of what single runs take. */
+/** The log sigma of single runs around their function's mean duration. */
 const SPREAD = 0.3;
 const PEAK_HOUR = 15;
 
 export interface TracedFunction {
   readonly id: string;
   readonly tenant: string;
-  /** Which of the curves it has. */
+  /** The index of its cache curve. */
   readonly curve: number;
-  /** On average, with the whole cache. */
+  /** The mean duration with the whole cache. */
   readonly seconds: number;
-  /** At the peak of the day. */
+  /** The rate at the daily peak. */
   readonly runsPerSecond: number;
-  /** Runs that come together, on average. */
+  /** The mean number of runs that arrive together. */
   readonly burst: number;
 }
 
@@ -47,13 +47,13 @@ export interface TraceOptions {
   readonly functions: number;
   readonly tenants: number;
   readonly curves: number;
-  /** Seconds of runs that come each second at the peak, weighed by `weightOf`. */
+  /** The seconds of work that arrive per second at the peak, weighted by `weightOf`. */
   readonly demand: number;
-  /** What a run of a function takes of the cluster while it runs. */
+  /** The share of a node that a run with this curve occupies. */
   readonly weightOf: (curve: number) => number;
 }
 
-/** Two uniform numbers make a normal one (Box and Muller, 1958). */
+/** Draws a standard normal value from two uniform ones (Box and Muller, 1958). */
 const normal = (random: Prng): number =>
   Math.sqrt(-2 * Math.log(1 - random.next())) * Math.cos(2 * Math.PI * random.next());
 
@@ -86,21 +86,24 @@ export function traceOf(options: TraceOptions, random: Prng): readonly TracedFun
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-/** How much of the peak comes at that second of the day. */
+/** The load at this second of the day, as a share of the peak. */
 const shareOfPeak = (second: number): number =>
   0.75 + 0.25 * Math.cos((2 * Math.PI * (second - PEAK_HOUR * HOUR_S)) / DAY_S);
 
-/** The second of the day at which so many hours begin that have the peak in their middle. */
+/** Returns the second of the day at which a window of `hours`, centred on the peak, begins. */
 export const beginOf = (hours: number): number => (PEAK_HOUR - Math.min(24, hours) / 2) * HOUR_S;
 
 export interface Arrival {
-  /** Seconds after the one before it. */
+  /** The seconds since the previous arrival. */
   readonly after: number;
   readonly what: TracedFunction;
   readonly runs: number;
 }
 
-/** One after the other, for ever. @param second of the day at which it begins */
+/**
+ * Yields an endless sequence of arrivals.
+ * @param second the start time, in seconds of the day
+ */
 export function* arrivals(
   functions: readonly TracedFunction[],
   second: number,
@@ -112,7 +115,7 @@ export function* arrivals(
     return total;
   });
   for (let now = second, last = second; ; ) {
-    // More are drawn than come, by the hour of the day (thinning; Lewis and Shedler, 1979).
+    // Draws at the peak rate and drops arrivals by the time of day (thinning; Lewis and Shedler, 1979).
     now -= Math.log(1 - random.next()) / total;
     if (!random.chance(shareOfPeak(now))) continue;
     const what = functions[indexIn(upTo, random.next() * total)];
@@ -123,7 +126,7 @@ export function* arrivals(
   }
 }
 
-/** Of the first that is more. */
+/** Returns the index of the first element that is greater than `value`. */
 function indexIn(ascending: readonly number[], value: number): number {
   let [low, high] = [0, ascending.length - 1];
   while (low < high) {
@@ -134,6 +137,6 @@ function indexIn(ascending: readonly number[], value: number): number {
   return low;
 }
 
-/** Milliseconds that a run takes with the whole cache. */
+/** Draws the duration of one run with the whole cache, in ms. */
 export const lengthOf = ({ seconds }: TracedFunction, random: Prng): number =>
   Math.max(1, Math.round(1000 * seconds * logNormal(random, { mean: -(SPREAD ** 2) / 2, sigma: SPREAD })));

@@ -1,4 +1,4 @@
-/** Clients of simulated nodes, which do what careful clients do: what wasn't answered is asked again by the same key. */
+/** Clients of simulated nodes. They retry an unanswered write with the same idempotency key. */
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { History, type SeenRun } from '../../gauntlet/history.ts';
 import type { FakeClock } from '../../support/fake-clock.ts';
@@ -8,9 +8,11 @@ import type { WholeNode } from './node.ts';
 const COUNT = 3;
 const PATIENCE_MS = 2_000;
 const PAUSE_MS = 50;
-/** How often a client behaves as if it had lost the answer. */
+/** The probability that a client repeats a write as if the response had been lost. */
 const FORGETFULNESS = 0.3;
-/** So begin the keys of runs that may be raced: what is asked again has to ask for the same. */
+/**
+ * The key prefix of runs that allow speculative execution. The key decides, because a retry must be the same request.
+ */
 const RACE = 'race ';
 
 export class Clients {
@@ -35,7 +37,7 @@ export class Clients {
     this.#isOver = true;
   }
 
-  /** Null: nobody answered in time. */
+  /** Records a linearizable read in the history, unless it fails or times out. */
   async read(node: WholeNode, runId: string): Promise<void> {
     const beganAtMs = this.#clock.monotonicMs();
     const run = await this.#ask(node, async () => {
@@ -61,7 +63,7 @@ export class Clients {
     }
   }
 
-  /** Until it is accepted. */
+  /** Retries until the write is accepted, and returns the run id. */
   async #write(key: string): Promise<string> {
     for (;;) {
       const node = this.#pick();
@@ -83,13 +85,13 @@ export class Clients {
     });
   }
 
-  /** Whoever takes itself for master, rightly or not. */
+  /** Picks a node that believes it is the master, even if that belief is stale. */
   #pick(): WholeNode | undefined {
     const masters = this.#nodes().filter((node) => node.master !== null && !node.clock.isPaused);
     return masters.length === 0 ? undefined : this.#random.pick(masters);
   }
 
-  /** A node that is paused or dies meanwhile doesn't answer. */
+  /** Resolves to null on a timeout, such as when the node is paused or crashes. */
   #ask<T>(node: WholeNode, question: () => Promise<T | null>): Promise<T | null> {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(PATIENCE_MS, () => resolve(null));

@@ -76,7 +76,7 @@ export class SimulatedHandlers {
 export class Callers {
   /** Calls that returned their own event. */
   answered = 0;
-  /** Checks that saw a guarantee. */
+  /** The number of checks during which a function held a guarantee. */
   guarantees = 0;
   violation: Violation | null = null;
   readonly #random: Prng;
@@ -194,7 +194,7 @@ export class Callers {
         this.#fail('concurrency limits hold', taskId);
       const here = records.filter(({ assignment }) => assignment.node === id);
       const isLimited = (maxRunning ?? tenant) !== undefined;
-      // A node that the master has given up finishes its calls, in processes that are draining.
+      // A node that the master has declared lost finishes its calls in draining processes.
       const open = invocations.hosted
         .processes()
         .filter((each) => each.taskId === taskId && each.state !== 'draining');

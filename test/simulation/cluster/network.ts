@@ -1,4 +1,6 @@
-/** The network between whole nodes: frames and calls are late, lost, doubled, out of order, or cut off. */
+/**
+ * The network between whole nodes. It delays, drops, duplicates and reorders frames and calls, and can be partitioned.
+ */
 
 import type { Clock } from '../../../node/lib/ports.ts';
 import type { MeshFailure } from '../../../node/mesh/types.ts';
@@ -8,7 +10,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { Prng } from '../prng.ts';
 import type { NodeClock } from './node-clock.ts';
 
-/** What a node hears. */
+/** The receiving side of a node. */
 export interface Listener {
   readonly id: string;
   readonly clock: NodeClock;
@@ -25,7 +27,7 @@ export interface Weather {
 export const FAIR: Weather = { loss: 0, doubles: 0, slowestMs: 2 };
 
 const CALL_TIMEOUT_MS = 5_000;
-/** As long as it takes to see that a connection is refused. */
+/** The time until a connection to a dead node is refused. */
 const REFUSAL_MS = 2;
 
 export class Network {
@@ -33,7 +35,7 @@ export class Network {
   readonly #clock: Clock;
   readonly #random: Prng;
   readonly #listeners = new Map<string, Listener>();
-  /** Directions in which nothing gets through. */
+  /** The directed links that are cut. */
   readonly #cuts = new Set<string>();
 
   constructor(clock: Clock, random: Prng) {
@@ -41,7 +43,7 @@ export class Network {
     this.#random = random;
   }
 
-  /** In the place of an earlier start of the same node. */
+  /** Replaces the listener of an earlier start of the same node. */
   attach(listener: Listener): void {
     this.#listeners.set(listener.id, listener);
   }
@@ -62,7 +64,7 @@ export class Network {
     this.#carry(from, to, (listener) => listener.onFrame(from.id, frame));
   }
 
-  /** Whatever becomes of it, the caller goes on after the timeout at the latest. */
+  /** Always resolves, at the latest after the timeout. */
   call(
     from: Listener,
     to: string,

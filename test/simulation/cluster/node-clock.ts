@@ -1,12 +1,12 @@
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { TimerScope } from '../../../node/mesh/timer-scope.ts';
 
-/** The clock of one process on a machine of its own: it stands still when that is paused, and ends with it. */
+/** The clock of one simulated process. Its timers are held while the process is paused, and cancelled when it ends. */
 export class NodeClock implements Clock {
   readonly #world: TimerScope;
   /** How far the machine's wall clock is ahead. */
   readonly #aheadMs: number;
-  /** What became due while the process was paused, once each. Null: it runs. */
+  /** The tasks that became due during a pause, without duplicates. Null while the process is running. */
   #due: Set<() => void> | null = null;
   #isOver = false;
 
@@ -35,7 +35,7 @@ export class NodeClock implements Clock {
     this.#world.soon(() => this.run(task));
   }
 
-  /** What the process does now, or as soon as it goes on, or never. */
+  /** Runs the task now, or after the process resumes, or never if the process has ended. */
   run(task: () => void): void {
     if (this.#isOver) return;
     if (this.#due === null) task();

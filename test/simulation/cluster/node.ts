@@ -1,6 +1,6 @@
 /**
- * A whole node in memory: consensus, tables, scheduler, dispatcher, reconciler and worker as the daemon wires them
- * (`node/daemon/daemon.ts`). Simulated are the clock, the disk, the network and the programs.
+ * A whole node in memory. Its consensus, state, scheduler, dispatcher, reconciler and worker are wired as in
+ * `node/daemon/daemon.ts`. The clock, disk, network and programs are simulated.
  */
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
@@ -57,10 +57,10 @@ const MASTER_OPTIONS: MasterOptions = {
   maxFileBytes: 0,
   buildTimeLimitMs: 60_000,
 };
-/** Short logs, so that images are made and brought. */
+/** Keeps logs short, so that nodes take and transfer snapshots. */
 const LOG = { imageEntries: 300, keptEntries: 60 };
 const SLOWEST_SYNC_MS = 8;
-/** Opened once: how long a real disk takes shall not count. */
+/** Opened once up front, so that real disk latency cannot affect the simulation. */
 const NO_KEYS = await KeyRing.open('/nowhere/at/all');
 
 export interface World {
@@ -68,9 +68,9 @@ export interface World {
   readonly network: Network;
   readonly random: Prng;
   readonly logger: Logger;
-  /** What a node tells all others, now and then. */
+  /** Broadcasts a node's capacity notice. */
   readonly gossip: (notice: CapacityNotice) => void;
-  /** A node runs what machines die of. */
+  /** Called when a node executes a run that crashes it. */
   readonly onPoison: (node: string) => void;
   readonly onCallStart: (requestId: string) => void;
 }
@@ -91,7 +91,7 @@ export class WholeNode implements Listener {
   readonly #control: RpcRouter;
   readonly #startedAtMs: number;
   #sequence = 0;
-  /** Null: it runs. */
+  /** The fatal error that stopped consensus, or null. */
   failure: Error | null = null;
 
   private constructor(id: string, disk: MemoryDisk, aheadMs: number, world: World) {
@@ -207,7 +207,7 @@ export class WholeNode implements Listener {
     });
   }
 
-  /** @param disk what an earlier start left there */
+  /** @param disk the disk that an earlier start of the node left behind */
   static async start(id: string, disk: MemoryDisk, aheadMs: number, world: World): Promise<WholeNode> {
     const node = new WholeNode(id, disk, aheadMs, world);
     await node.#worker.start();
@@ -239,7 +239,7 @@ export class WholeNode implements Listener {
     return this.#control.answer(from, request);
   }
 
-  /** By gossip. */
+  /** Publishes the node's capacity notice. */
   tell(): void {
     this.#sequence += 1;
     const { runs, domains } = this.#worker.capacity();
@@ -252,7 +252,7 @@ export class WholeNode implements Listener {
     this.#world.gossip(noticeOf(this.id, notice));
   }
 
-  /** The machine dies. @returns what is on its disk */
+  /** Crashes the machine and returns its disk. */
   crash(): MemoryDisk {
     this.#world.network.detach(this);
     this.clock.end();

@@ -1,4 +1,4 @@
-/** Programs that take a while, and say which attempt they are. */
+/** Simulated programs that take a random time and print their run and attempt. */
 import type { Executor, LaunchedProcess } from '../../../node/worker/exec/executor.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeProgram } from '../../unit/worker/fakes.ts';
@@ -6,10 +6,10 @@ import type { Prng } from '../prng.ts';
 import type { NodeClock } from './node-clock.ts';
 
 const LONGEST_MS = 3_000;
-/** Some take much too long, and are raced where that is asked for. */
+/** The probability that a program is a straggler, which triggers speculative execution if the run allows it. */
 const DAWDLING = 0.1;
 const DAWDLE_MS = [8_000, 20_000] as const;
-/** A program with an input of this size ends its machine instead of itself. */
+/** A program with this input size crashes its machine instead of exiting. */
 export const POISON = 666;
 
 export class SimulatedPrograms {
@@ -18,7 +18,7 @@ export class SimulatedPrograms {
   readonly #random: Prng;
   readonly #onPoison: () => void;
   #isOver = false;
-  /** What those said that ended by themselves. */
+  /** The outputs of the programs that exited normally. */
   readonly said = new Set<string>();
 
   constructor(node: string, clock: NodeClock, random: Prng, onPoison: () => void) {
@@ -44,7 +44,7 @@ export class SimulatedPrograms {
     return succeed<LaunchedProcess>(program);
   };
 
-  /** The machine dies with all that run. */
+  /** Called when the machine crashes. No program finishes afterwards. */
   end(): void {
     this.#isOver = true;
   }

@@ -1,6 +1,7 @@
 /**
- * Whole nodes under one seed: a cluster is founded and grows, clients submit runs and read them while nodes crash, stand
- * still and lose each other; then there is peace, in which every accepted run has to end well, once.
+ * Simulates whole nodes from one seed. A cluster is founded and grows. During the storm, clients submit and read runs
+ * while nodes crash, pause and are partitioned. Then the faults stop, and every accepted run must succeed exactly
+ * once.
  */
 
 import { encodeCommand } from '../../../node/state/commands.ts';
@@ -23,7 +24,9 @@ import { SHORT_TASK, ShortRuns } from './short-runs.ts';
 const STORM_MS = 20_000;
 const LONGEST_CALM_MS = 1_500;
 const LONGEST_ABSENCE_MS = 4_000;
-/** A node that is gone for good is given up after ten seconds, and each run may have to wait for several. */
+/**
+ * The recovery deadline. A dead node is declared lost after ten seconds, and a run may wait for several such nodes.
+ */
 const PEACE_MS = 120_000;
 const MOST_AHEAD_MS = 5_000;
 
@@ -35,13 +38,13 @@ export interface StormResult {
   readonly guarantees: number;
   /** Runs that followed another in a lane. */
   readonly pipelined: number;
-  /** Attempts that came to nothing. */
+  /** Attempts that had to be repeated. */
   readonly repeated: number;
-  /** Runs that got a second attempt while the first took too long, and those of them that it has ended. */
+  /** Runs that got a speculative attempt. `overtaken` counts those whose speculative attempt won. */
   readonly raced: number;
   readonly overtaken: number;
   readonly faults: Readonly<Record<string, number>>;
-  /** Of all that was seen and came of it: the same for the same seed. */
+  /** The fingerprint of the final cluster state, which is the same for the same seed. */
   readonly digest: string;
 }
 
@@ -62,7 +65,10 @@ export async function stormWithInstances(
   return cluster.play(() => cluster.invokeDuringStorm());
 }
 
-/** In fair weather, but for one run of which each node dies that starts it. @throws Violation */
+/**
+ * A simulation whose only fault is one run that crashes every node that executes it.
+ * @throws Violation
+ */
 export async function outbreak(seed: number, trace: (line: string) => void = () => {}): Promise<StormResult> {
   const cluster = new Cluster(seed, trace);
   await cluster.found();
@@ -77,7 +83,7 @@ class Cluster {
   readonly #ids: readonly string[];
   readonly #ahead: ReadonlyMap<string, number>;
   readonly #nodes = new Map<string, WholeNode>();
-  /** Of nodes that are dead at the moment. */
+  /** The disks of the nodes that are currently down. */
   readonly #disks = new Map<string, MemoryDisk>();
   readonly #callers: Callers;
   readonly #shortRuns: ShortRuns;
@@ -162,7 +168,7 @@ class Cluster {
     }
   }
 
-  /** Until the run is given up; there is always a majority, and no other run has failed. */
+  /** Submits the run that crashes nodes, and checks that it ends as failed. */
   async poison(): Promise<void> {
     await this.#clock.pass(this.#random.between(1, LONGEST_CALM_MS));
     const [master] = [...this.#nodes.values()].flatMap((node) => node.master ?? []);
@@ -197,9 +203,9 @@ class Cluster {
       repeated += (run?.attempts ?? 1) - 1;
       raced += run?.rival === undefined ? 0 : 1;
       overtaken += run?.rival?.beaten === undefined ? 0 : 1;
-      // Allowed, and told to whoever asks: its nodes were lost again and again.
+      // A run that repeatedly loses its node may be abandoned, and its state reports that.
       if (run?.state === 'lost' && run.attempts >= MAX_ATTEMPTS) givenUp.add(runId);
-      // Likewise, where storms look as if it had killed them.
+      // So may a run that random crashes made look like their cause.
       if (run?.state === 'failed' && run.deaths !== undefined && this.#faults.crash) givenUp.add(runId);
       const stdout = run?.result?.stdout;
       if (stdout?.kind === 'inline' && !this.#said.has(stdout.data))
@@ -240,7 +246,7 @@ class Cluster {
     const node = random.pick([...this.#nodes.values()]);
     const awayMs = random.between(100, LONGEST_ABSENCE_MS);
     const kind = random.pick(['crash', 'crash', 'pause', 'cut', 'one-way cut', 'weather', 'mend'] as const);
-    // One is left at least, who is harmed.
+    // At least one node stays up as the target of the next fault.
     if (kind === 'crash' && this.#nodes.size === 1) return;
     if (kind === 'crash') return this.#crash(node, awayMs, kind);
     this.#note(kind, node, awayMs);
@@ -294,7 +300,7 @@ class Cluster {
     }
   }
 
-  /** Time passes until it is done. */
+  /** Advances virtual time until `work` settles. */
   async #during<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
     void work.finally(() => {
