@@ -39,7 +39,7 @@ export class Etcd implements AsyncDisposable {
       const given = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
       await startServer(stack, [PROGRAM, ...given]);
     }
-    const leader = await eventually('a leader of etcd', async () => {
+    const leader = await eventually('an etcd leader', async () => {
       for (let node = 0; node < SIZE; node += 1) {
         const metrics = await fetch(`${url(SIZE + node)}/metrics`).then((answer) => answer.text());
         if (metrics.includes('\netcd_server_is_leader 1\n')) return url(SIZE + node);

@@ -32,7 +32,7 @@ export async function startServer(
 
 /** Polls `probe` and returns its first result. Fails as soon as the server exits. */
 export async function untilReady<T>(server: ChildProcess, probe: () => Promise<T>): Promise<T> {
-  const found = await eventually(`an answer of ${server.spawnfile}`, async () => {
+  const found = await eventually(`a response from ${server.spawnfile}`, async () => {
     if (server.exitCode !== null || server.signalCode !== null) return 'ended';
     const value = await probe();
     return value && { value };

@@ -76,7 +76,7 @@ test('a node that is stopped waits for its runs; a second signal gives them to o
     return runs.every(({ state, error }) => state === 'queued' && error === 'its node was stopped');
   });
   await wakeUntil(
-    eventually('the end of all', async () => {
+    eventually('all runs to finish', async () => {
       const runs = (await Promise.all(ids.map(stateOf))) as { state: string }[];
       return runs.every(({ state }) => state === 'succeeded');
     }),

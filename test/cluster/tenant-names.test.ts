@@ -66,7 +66,7 @@ async function fileWith(name: string, content: string): Promise<string> {
 }
 
 const untilIdle = (): Promise<boolean> =>
-  eventually('all runs to end', async () =>
+  eventually('all runs to finish', async () =>
     (await operator.api.ok('GET', '/runs')).runs.every((run: Run) => run.finished_at !== null),
   );
 

@@ -44,7 +44,7 @@ test('two tenants, a limit of one run, and the master is killed', async () => {
   const asked = await follower.request(`/runs/${ours.json.run_id}`, { headers: { authorization } });
   assert.equal(asked.status, 404);
   await master.kill('SIGKILL');
-  const ended = await eventually('all of them to be over', async () => {
+  const ended = await eventually('all runs to finish', async () => {
     const { status, json } = await follower.request('/runs', { headers: { authorization } });
     if (status !== 200) return false;
     const states = json.runs.map(({ state }: { state: string }) => state);

@@ -82,7 +82,7 @@ export class Clients implements AsyncDisposable {
       return reply?.status === 200 && reply.json.queued + reply.json.running === 0;
     };
     // A timeout is ignored here, because the history reports stuck runs.
-    await eventually('all runs to be over', isPeaceful).catch(() => undefined);
+    await eventually('all runs to finish', isPeaceful).catch(() => undefined);
     const readers = this.#nodes.map(async (node) => {
       for (let runId = ids.pop(); runId !== undefined; runId = ids.pop()) await this.#readSurely(node, runId);
     });
@@ -134,7 +134,7 @@ export class Clients implements AsyncDisposable {
   }
 
   #readSurely(node: DaemonProcess, runId: string): Promise<unknown> {
-    return eventually(`an answer of ${node.name} for ${runId}`, () => this.#read(node, runId));
+    return eventually(`a response from ${node.name} for ${runId}`, () => this.#read(node, runId));
   }
 
   /** Returns whether the node gave a definite response. */

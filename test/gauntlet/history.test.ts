@@ -15,7 +15,7 @@ function historyOf(...seen: readonly (readonly [from: number, to: number, run: S
 }
 const broken = (history: History): string[] => history.violations().map(({ property }) => property);
 
-test('a run that is seen on its way, and by several at once, breaks nothing', () => {
+test('a history in which reads of a run only advance, or overlap, has no violation', () => {
   const again: SeenRun = { state: 'assigned', attempts: 2, outcome: null };
   const waiting: SeenRun = { state: 'queued', attempts: 1, outcome: null };
   assert.deepEqual(
@@ -27,7 +27,7 @@ test('a run that is seen on its way, and by several at once, breaks nothing', ()
   assert.deepEqual(broken(historyOf([9, 12, null], [13, 14, DONE])), []);
 });
 
-test('what was accepted or seen before somebody asked is there for him', () => {
+test('a read must reflect every write and read that completed before it began', () => {
   assert.deepEqual(broken(historyOf([11, 12, null], [13, 14, DONE])), ['reads go forward']);
   assert.deepEqual(broken(historyOf([11, 12, DONE], [13, 14, RUNNING], [15, 16, DONE])), [
     'reads go forward',
@@ -39,7 +39,7 @@ test('what was accepted or seen before somebody asked is there for him', () => {
   );
 });
 
-test('a run is lost when it is gone in the end, or never ends well', () => {
+test('a run that disappears or never succeeds is a violation', () => {
   assert.deepEqual(broken(historyOf([11, 12, null])), ['reads go forward', 'accepted is kept']);
   assert.deepEqual(broken(historyOf()), ['accepted is kept']);
   assert.deepEqual(broken(historyOf([11, 12, RUNNING])), ['every run ends well']);
@@ -47,7 +47,7 @@ test('a run is lost when it is gone in the end, or never ends well', () => {
   assert.deepEqual(broken(historyOf([11, 12, lost])), ['every run ends well']);
 });
 
-test('a run has one result, and a key one run', () => {
+test('two results for one run, or two runs for one key, are violations', () => {
   const other: SeenRun = { ...DONE, outcome: 'hello again' };
   assert.deepEqual(broken(historyOf([11, 12, DONE], [13, 14, other])), ['one result a run']);
   const twice = historyOf([11, 12, DONE]);

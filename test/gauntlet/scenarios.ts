@@ -105,14 +105,14 @@ const rolling: Scenario = {
     const trial = async (clients: Clients): Promise<number> => {
       const [, followers] = await masterAndOthers(cluster);
       for (const node of followers) {
-        assert.equal(await node.kill('SIGTERM'), 0, `${node.name} was stopped politely`);
+        assert.equal(await node.kill('SIGTERM'), 0, `${node.name} exits cleanly on SIGTERM`);
         await node.start();
         await untilHealthy(cluster);
       }
       const [master, others] = await masterAndOthers(cluster);
       const stopped = master.kill('SIGTERM');
       const gap = await clients.longestGap(others, cluster.master(others));
-      assert.equal(await stopped, 0, `${master.name} was stopped politely`);
+      assert.equal(await stopped, 0, `${master.name} exits cleanly on SIGTERM`);
       await master.start();
       return gap;
     };

@@ -6,12 +6,12 @@ import { test } from 'node:test';
 import { ATTACKS } from './attacks.ts';
 import { assertWell, prepare } from './battlefield.ts';
 
-test('a cluster of three and one that means harm', async (t) => {
+test('a three-node cluster with a hostile peer', async (t) => {
   await using stack = new AsyncDisposableStack();
   const field = await prepare(stack);
   await assertWell(field);
   for (const attack of ATTACKS) {
-    await t.test(`${attack.name}: the others go on`, async () => {
+    await t.test(`stays healthy after ${attack.name}`, async () => {
       await attack.run(field);
       await assertWell(field);
     });

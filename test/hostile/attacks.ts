@@ -203,7 +203,7 @@ async function gossip(
   for (const node of nodes) connections.push(await traitor.dial(node));
   const { gossip: pubsub } = traitor.host.services;
   pubsub.subscribe(capacityTopic(clusterId));
-  await eventually('streams of gossip', () =>
+  await eventually('the gossip streams', () =>
     connections.some(({ streams }) => streams.some(({ protocol }) => protocol.startsWith('/meshsub/'))),
   );
   for (const [index, [topic, bytes]] of messages.entries()) {
@@ -286,7 +286,7 @@ async function connections({ nodes }: Battlefield): Promise<void> {
       }),
     );
     // An authorized peer still connects, although it has the same address as the attackers.
-    await eventually('the cluster is inspected', () => node.inspect());
+    await eventually('a successful inspection', () => node.inspect());
   } finally {
     for (const socket of sockets) socket.destroy();
     await Promise.all(strangers.map((stranger) => stranger[Symbol.asyncDispose]()));
@@ -304,7 +304,7 @@ async function wrongProofs({ nodes }: Battlefield): Promise<void> {
         for (let round = 0; round < 3; round += 1) await wrongProof(stranger, node);
       }),
     );
-    await eventually('the cluster is inspected', () => node.inspect());
+    await eventually('a successful inspection', () => node.inspect());
     const told = node.logs.slice(before);
     // The warning is logged once immediately, and then once per ten seconds for all peers together.
     assert.ok(told.split('wrong join token').length <= 4, told);

@@ -40,7 +40,7 @@ async function runOnce(node: DaemonProcess): Promise<string> {
  */
 export async function assertWell({ nodes, traitor, cluster }: Battlefield): Promise<void> {
   for (const node of nodes) assert.ok(node.isUp, `${node.name} has ended:\n${node.logs.slice(-4000)}`);
-  await eventually('a master that all know, and three voters', async () => {
+  await eventually('an agreed master and three voters', async () => {
     const views = await Promise.all(nodes.map(async (node) => (await node.get('/cluster')).json));
     const [{ master, term }] = views;
     const ids = nodes.map(({ peer }) => peer).sort();

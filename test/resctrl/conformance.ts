@@ -253,7 +253,7 @@ async function countsInMonitors(bench: Bench, test: TestContext): Promise<void> 
   const group = await bench.group('counted');
   if (bench.rmids === 0) {
     assert.deepEqual(await readOccupancy(fs, group), []);
-    return test.skip('nothing is monitored here');
+    return test.skip('this machine has no cache monitoring');
   }
   const monitor = `${group}/mon_groups/part`;
   await bench.mkdir(monitor);

@@ -34,7 +34,10 @@ export class KernelDirectory implements ResctrlFs {
   async write(path: string, text: string): Promise<void> {
     await this.#kernel.write(path, text);
     await this.#real.write(path, text);
-    assert.ok((await readFile(join(this.#root, path), 'utf8')).startsWith(text), 'the very bytes');
+    assert.ok(
+      (await readFile(join(this.#root, path), 'utf8')).startsWith(text),
+      'the adapter writes the exact bytes',
+    );
   }
 
   async mkdir(path: string): Promise<void> {

@@ -9,7 +9,7 @@ export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
   const [first] = caches;
   const header = steps.find((step) => step.kind === 'header');
   const flags = steps.find((step) => step.kind === 'flags')?.flags ?? [];
-  assert.ok(first !== undefined && header !== undefined, 'a transcript tells its machine');
+  assert.ok(first !== undefined && header !== undefined, 'the transcript describes its machine');
   const cdp = header.options.includes('cdp');
   const info = (name: string) => {
     const path = `info/${cdp ? 'L3CODE' : 'L3'}/${name}`;
@@ -21,7 +21,7 @@ export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
     minBandwidth: bandwidth('min_bandwidth'),
     granularity: bandwidth('bandwidth_gran'),
   };
-  assert.ok(Object.hasOwn(HABITS, header.kernel), `the emulator plays Linux ${header.kernel}`);
+  assert.ok(Object.hasOwn(HABITS, header.kernel), `the emulator supports Linux ${header.kernel}`);
   return {
     kernel: header.kernel as KernelVersion,
     ...(info('sparse_masks') !== '' && { sparseMasks: info('sparse_masks') === '1' }),

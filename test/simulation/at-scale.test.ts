@@ -9,7 +9,7 @@ import { type DayOptions, FLOODER, simulateDay } from './at-scale/day.ts';
 const curves = await loadCurves(join(import.meta.dirname, '../../predictor/data/curves.csv'));
 const SMALL: DayOptions = { nodes: 12, hours: 0.05, seed: 1, load: 0.8, queueLimit: 100, faults: [] };
 
-test('the same seed gives the same day, to the digit, and another one another', async () => {
+test('the same seed gives exactly the same simulated day, and another seed a different one', async () => {
   const short = { ...SMALL, hours: 0.02 };
   const days = [short, short, { ...short, seed: 2 }].map((options) => simulateDay(options, { curves }));
   const [one, again, other] = await Promise.all(days);
@@ -18,7 +18,7 @@ test('the same seed gives the same day, to the digit, and another one another', 
   assert.ok(one && one.succeeded > 100 && one.succeeded === one.submitted - one.refused);
 });
 
-describe('whatever goes wrong, the queue is bounded and what was accepted ends well, where', () => {
+describe('the queue stays bounded and no accepted run is lost when', () => {
   for (const [fault, what] of [
     ['vanishing', 'nodes vanish in the midst of their runs'],
     ['lying', 'nodes say that they have more than they have'],
@@ -34,7 +34,7 @@ describe('whatever goes wrong, the queue is bounded and what was accepted ends w
     });
 });
 
-test('a tenant that floods the cluster waits for itself, and keeps nobody else out', async () => {
+test('a tenant that floods the cluster delays its own runs, and no other tenant is refused', async () => {
   const waits = { own: [] as number[], others: [] as number[] };
   const onOver = ({ spec, assignment }: Run): void => {
     const of = spec.tenant === FLOODER ? waits.own : waits.others;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { outbreak, storm, stormWithInstances } from './cluster/storm.ts';
 
-test('every run that was accepted ends well, once, whatever befalls whole nodes; and a storm replays exactly', async () => {
+test('every accepted run succeeds exactly once under random node faults, and the seed replays exactly', async () => {
   const play = async (): Promise<string> => {
     const lines: string[] = [];
     const { accepted, faults, digest } = await storm(4, (line) => lines.push(line));
@@ -14,14 +14,14 @@ test('every run that was accepted ends well, once, whatever befalls whole nodes;
   assert.equal(await play(), await play());
 });
 
-test('a run of which nodes die is given up, and no other run is lost by it', async () => {
+test('a run that crashes its nodes is abandoned without losing any other run', async () => {
   for (const seed of [1, 3]) {
     const { faults } = await outbreak(seed);
     assert.ok((faults.poison ?? 0) <= 3, JSON.stringify(faults));
   }
 });
 
-test('budgets, quotas and exclusive ways hold through a storm, which leaves no orphan and repeats no call', async () => {
+test('budgets, quotas and exclusive ways hold under random faults, with no orphaned process or repeated call', async () => {
   const { invoked, pipelined, guarantees } = await stormWithInstances(4);
   assert.ok(invoked > 20, `only ${invoked} calls returned`);
   assert.ok(pipelined > 0 && guarantees > 0);

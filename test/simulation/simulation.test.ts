@@ -21,7 +21,7 @@ function hunt(dishonesty: Dishonesty): SimulationResult | undefined {
   return undefined;
 }
 
-test(`${SEEDS} seeds of faults leave every property of Raft intact, and every acknowledged proposal`, () => {
+test(`${SEEDS} seeds of random faults preserve Raft's safety properties and every acknowledged proposal`, () => {
   let acknowledged = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const result = simulate({ seed });
@@ -39,7 +39,7 @@ test(`${SEEDS} seeds of faults leave every property of Raft intact, and every ac
 });
 
 for (const hostility of HOSTILITIES) {
-  test(`${HOSTILE_SEEDS} seeds with one more member, ${hostility}`, () => {
+  test(`the guarantees hold for ${HOSTILE_SEEDS} seeds with a hostile member (${hostility})`, () => {
     let [acknowledged, broken] = [0, 0];
     for (let seed = 1; seed <= HOSTILE_SEEDS; seed++) {
       const result = simulate({ seed, hostility });
@@ -72,14 +72,14 @@ test('a seed replays exactly', () => {
   assert.deepEqual(run(), first);
 });
 
-test('the simulator sees a disk that says synced before it is', () => {
+test('the simulator detects a disk that acknowledges a write before syncing it', () => {
   assert.notEqual(hunt('says synced before it is'), undefined);
 });
 
-test('the simulator sees a vote that is forgotten on restart', () => {
+test('the simulator detects a vote that is forgotten on restart', () => {
   assert.match(hunt('forgets the vote')?.failure?.message ?? '', /one vote a term|election safety/);
 });
 
-test('the simulator sees a disk that loses the last entry', () => {
+test('the simulator detects a disk that loses the last entry', () => {
   assert.notEqual(hunt('loses the last entry'), undefined);
 });

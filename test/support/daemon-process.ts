@@ -330,7 +330,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   untilStatesAreEqual(): Promise<unknown> {
-    return eventually('equal tables on all nodes', async () => {
+    return eventually('the same state on all nodes', async () => {
       const views = await Promise.all(this.up.map((node) => node.inspect()));
       return new Set(views.map((view) => view.tables.fingerprint)).size === 1;
     });

@@ -79,7 +79,7 @@ export class FakeClock implements Clock {
    */
   async until(condition: () => boolean, limitMs = 20_000): Promise<void> {
     for (const end = this.#nowMs + limitMs; !condition() && this.#nowMs < end; ) await this.pass(STEP_MS);
-    if (!condition()) await eventually(`${condition}, set off within ${limitMs} virtual ms`, condition);
+    if (!condition()) await eventually(`${condition}, triggered within ${limitMs} virtual ms`, condition);
   }
 
   /** Returns the delays of the pending timers in ascending order. */

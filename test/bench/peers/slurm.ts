@@ -73,7 +73,7 @@ export const SLURM: System = {
     });
     // A job's step daemon outlives slurmd until it has reported to the controller, so wait for all jobs first.
     stack.defer(async () => {
-      await eventually('the end of all jobs of Slurm', async () => {
+      await eventually('all Slurm jobs to finish', async () => {
         const { stdout } = await ask('squeue', ['--noheader', '--states=all'], options);
         return !/ (PD|CF|R|CG) /.test(stdout);
       });
