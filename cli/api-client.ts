@@ -1,6 +1,6 @@
 /**
- * Speaks REST to a node. `node:http` instead of `fetch`, which takes longer to load and gives up on an answer after
- * five minutes (a run or a followed output may take longer, and without a dependency `fetch` can't be told so).
+ * The CLI's REST client. It uses `node:http`, because `fetch` loads more slowly and has a five-minute response timeout
+ * that cannot be changed without a dependency. A run or its output can take longer than that.
  */
 
 import { type IncomingMessage, request as requestHttp } from 'node:http';
@@ -28,21 +28,21 @@ export const DEFAULT_API = 'http://127.0.0.1:8200';
 export interface ApiOptions {
   /** Base URL of any node. @default http://127.0.0.1:8200 */
   readonly api: string;
-  /** Gives the bearer token for the node at this URL; null: none. */
+  /** Returns the bearer token for the node at this URL, or null if there is none. */
   readonly token: (api: URL) => Promise<string | null>;
-  /** File with the certificates (PEM) that vouch for an https server; null: those that the system trusts. @default null */
+  /** A PEM file of trusted CA certificates. Null uses the default trust store. @default null */
   readonly caFile: string | null;
-  /** For whom it speaks; null: for nobody else than its token says. @default null */
+  /** The tenant to act as. Null leaves the choice to the token. @default null */
   readonly tenant: string | null;
-  /** Of the trace that its requests belong to; null: of none. */
+  /** The trace context to send with each request, if any. */
   readonly traceparent: string | null;
-  /** Told of the first answer that is, or may be, some seconds old. Without it all must be the latest. */
+  /** Allows stale reads, and is called for the first response that may be seconds old. Default: no stale reads. */
   readonly onOldAnswer?: (seconds: number) => void;
-  /** How long an answer may take; null: as long as it takes. @default null */
+  /** The response timeout. Null means no limit. @default null */
   readonly timeoutMs: number | null;
 }
 
-/** `code` is the API's (`NO_MASTER`, `NOT_FOUND`, …). */
+/** `code` is the API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
 function exitCodeOf(status: number, code: unknown): ExitCode {
   if (code === 'NO_MASTER' || status === 503) return EXIT.NO_MASTER;
   if (status === 404) return EXIT.NOT_FOUND;
@@ -51,11 +51,11 @@ function exitCodeOf(status: number, code: unknown): ExitCode {
   return status < 500 ? EXIT.REFUSED : EXIT.NODE_FAILED;
 }
 
-/** Above any answer of a node, output of runs included; what is no node may send for ever. */
+/** Larger than any valid response, including run output. A server that is not a node could send without end. */
 const MAX_ANSWER_BYTES = 256 * 1024 ** 2;
 const MAX_REFUSAL_BYTES = 1024 ** 2;
 
-/** Null where there is more. @throws what broke the connection */
+/** Returns null if the body exceeds `limit`. @throws the connection's error */
 async function readText(response: IncomingMessage, limit: number): Promise<string | null> {
   const pieces: Buffer[] = [];
   let size = 0;
@@ -67,7 +67,7 @@ async function readText(response: IncomingMessage, limit: number): Promise<strin
   return Buffer.concat(pieces).toString();
 }
 
-/** A node that is asked too often says when to go on; nothing was done, so whatever it was can be asked again. */
+/** A rate-limited request was not executed, so it is safe to repeat after its Retry-After delay. */
 const MOST_WAITS = 3;
 const LONGEST_WAIT_MS = 10_000;
 
@@ -77,9 +77,9 @@ function rateLimitWaitMs(response: IncomingMessage, failure: CliError): number |
   return ms >= 0 && ms <= LONGEST_WAIT_MS ? ms : null;
 }
 
-/** A refusal of the API. */
+/** An error response from the API. */
 class ApiFailure extends CliError {
-  /** `NO_MASTER`, `NOT_FOUND`, … */
+  /** The API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
   readonly code: unknown;
   constructor(status: number, code: unknown, message: string) {
     super(exitCodeOf(status, code), message);
@@ -87,7 +87,7 @@ class ApiFailure extends CliError {
   }
 }
 
-/** The successful answer. Throws `CliError`: the person's next step. */
+/** Sends a request and returns the parsed response. Failures throw a `CliError` that tells the user what to do. */
 type Ask<M extends Method> = <P extends PathOf<M>>(path: P, ...asked: Asked<M, P>) => Promise<AnswerOf<M, P>>;
 
 export class ApiClient {
@@ -105,7 +105,7 @@ export class ApiClient {
   readonly #allowsOld: boolean;
   #onOldAnswer: ((seconds: number) => void) | null;
 
-  /** Throws a `CliError` for an unusable URL or file of certificates. */
+  /** Throws a `CliError` for an invalid URL or CA file. */
   constructor(options: ApiOptions) {
     this.#base = parseBase(options.api);
     this.#token = options.token;
@@ -137,7 +137,7 @@ export class ApiClient {
     };
   }
 
-  /** The same, as text. */
+  /** Like `get`, but returns the body as text. */
   async text<P extends PathOf<'get'>>(path: P, ...asked: Asked<'get', P>): Promise<string> {
     return this.#text(await this.open('get', path, ...asked));
   }
@@ -150,7 +150,7 @@ export class ApiClient {
     return whole;
   }
 
-  /** The same, its body unread. */
+  /** Sends a request and returns the successful response with its body unread. */
   async open<M extends Method, P extends PathOf<M>>(
     method: M,
     path: P,
@@ -178,7 +178,7 @@ export class ApiClient {
 
   async #refusal(response: IncomingMessage, status: number): Promise<CliError> {
     const body = (await readText(response, MAX_REFUSAL_BYTES).catch(() => null)) ?? '';
-    // There is a socket only while an upload that was refused is still being sent: nobody waits for its end.
+    // The socket is still set only if a rejected upload is being sent. Abort that upload.
     (response.socket as Socket | null)?.destroy();
     return toFailure(status, body, this.url);
   }
@@ -208,11 +208,11 @@ export class ApiClient {
       },
       signal: ended,
     };
-    // Most speak to a node on their own machine, and TLS takes a while to load.
+    // TLS is slow to load and most commands talk to a local node, so import it on demand.
     const open = url.protocol === 'https:' ? (await import('node:https')).request : requestHttp;
     return new Promise((resolve, reject) => {
       const outgoing = open(url, options, (response) => {
-        // Node's own word for a body that is broken off is that the other end did it.
+        // Pass on the abort reason, because Node would otherwise report that the server closed the connection.
         ended.addEventListener('abort', () => response.destroy(ended.reason));
         resolve(response);
       });
@@ -223,7 +223,7 @@ export class ApiClient {
     });
   }
 
-  /** What broke a connection, for the person. */
+  /** Converts a connection error to a message for the user. */
   explain(cause: unknown): CliError {
     const { name, code, message }: NodeJS.ErrnoException =
       cause instanceof Error ? cause : new Error(String(cause));
@@ -235,7 +235,7 @@ export class ApiClient {
     }
     const untrusted = explainTls(code ?? '', message, this.#base);
     if (untrusted !== null) return new CliError(EXIT.UNREACHABLE, untrusted, { cause });
-    // What a server by https does with what isn't TLS.
+    // An HTTPS server resets connections that do not start with a TLS handshake.
     const hint =
       code === 'ECONNRESET' && this.#base.protocol === 'http:'
         ? '; it may need https://, or this may be the mesh port'
@@ -269,7 +269,7 @@ function parseBase(api: string): URL {
   return url;
 }
 
-/** Why a server by https isn't believed, or not understood; null: that isn't it. */
+/** Explains a certificate or TLS protocol error. Null for any other error. */
 function explainTls(code: string, message: string, { href, hostname }: URL): string | null {
   const url = href.replace(/\/$/, '');
   switch (code) {
@@ -312,7 +312,7 @@ function toFailure(status: number, body: string, url: string): CliError {
   try {
     parsed = JSON.parse(body);
   } catch {
-    // Answered below: not one of ours.
+    // The body is not an API error. That case is handled below.
   }
   const { message, code } = (parsed ?? {}) as { message?: unknown; code?: unknown };
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);

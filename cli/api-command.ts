@@ -1,4 +1,4 @@
-/** What all commands that speak REST have in common: their options, and the client made of them. */
+/** The options that all REST commands share, and the client that is built from them. */
 
 import { randomUUID } from 'node:crypto';
 import { type Command, Option } from 'commander';
@@ -13,7 +13,7 @@ import { knownCluster } from './clusters.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 
-/** Long enough for a node that forwards to a master which is being elected. */
+/** Long enough for a request that waits for an election. */
 export const QUERY_TIMEOUT = '30s';
 
 export interface ApiFlags {
@@ -26,7 +26,7 @@ export interface ApiFlags {
   readonly tenant?: string;
 }
 
-/** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient`: waits for its answer as long as it takes. */
+/** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient` means no default timeout. */
 export function withApiOptions(command: Command, { patient = false } = {}): Command {
   const timeout = new Option('--timeout <time>', 'request timeout, such as 500ms or 30s');
   return command
@@ -50,11 +50,11 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
     .option('--json', 'print the API response as JSON');
 }
 
-/** For what only looks: any node may answer, by what it knows. */
+/** Adds `--stale` to a read-only command, which lets any node respond from its local state. */
 export const withStaleOption = (command: Command): Command =>
   command.option('--stale', "read the node's local state, which may be stale; works without a master");
 
-/** `Age` of an answer that is older than can be told. */
+/** The `Age` header of a response whose age is unknown. */
 const UNKNOWN_AGE = 2 ** 31;
 
 function tellAge(seconds: number): void {
@@ -62,7 +62,7 @@ function tellAge(seconds: number): void {
   process.stderr.write(`(${age}: the cluster state may have changed)\n`);
 }
 
-/** @param onOldAnswer as in `ApiOptions`: given, old answers will do */
+/** @param onOldAnswer see `ApiOptions`; passing it allows stale reads */
 export function makeClient(
   flags: ApiFlags,
   onOldAnswer: ((seconds: number) => void) | null = flags.stale ? tellAge : null,
@@ -75,13 +75,13 @@ export function makeClient(
     token: (api) => findToken(api, { file, environment: process.env }),
     caFile: flags.caFile || known?.caFile || null,
     tenant: flags.tenant || known?.tenant || null,
-    // Whoever is run within a trace, by fsched too, goes on with it.
+    // Continue the caller's trace. fsched also sets this variable for the programs that it runs.
     traceparent: readTraceParent(process.env.TRACEPARENT),
     timeoutMs: flags.timeout === undefined ? null : durationMs('--timeout', flags.timeout),
   });
 }
 
-/** With a key the node may hand the request to the next master when this one dies, and still it counts once. */
+/** An idempotency key lets the node resend the request after a failover without executing it twice. */
 export const repeatable = (key: string = randomUUID()): Readonly<Record<string, string>> => ({
   'idempotency-key': key,
 });
@@ -107,8 +107,8 @@ export function sizeBytes(flag: string, value: string): number {
 }
 
 /**
- * Throws a usage error that names the flag. A bare number is refused: REST counts in seconds, the options of a node in
- * milliseconds, and a wait of 30 must not end after 30 ms.
+ * Parses a duration, or throws a usage error that names the flag. A unit is required, because REST uses seconds and
+ * node options use milliseconds, so a bare 30 would be ambiguous.
  */
 export function durationMs(flag: string, value: string): number {
   if (readNumber(value).ok) throw usage(flag, `missing unit: use ${value}s or ${value}ms`);
@@ -118,10 +118,10 @@ export function durationMs(flag: string, value: string): number {
   return parsed.value;
 }
 
-/** As REST takes it. */
+/** Like `durationMs`, in the seconds that REST uses. */
 export const durationSeconds = (flag: string, value: string): number => durationMs(flag, value) / 1000;
 
-/** As every request that runs something takes it; the node knows the default. */
+/** The `--max-slowdown` option of all commands that start runs. The node applies the default. */
 export const maxSlowdownOption = (
   description = 'maximum slowdown relative to having the whole cache (default: 1.05)',
 ): Option =>
@@ -134,14 +134,14 @@ export const maxSlowdownOption = (
     );
   });
 
-/** For programs that may run twice. */
+/** The `--race` option, which is safe only for programs that may run twice. */
 export const raceOption = (): Option =>
   new Option(
     '--race',
     'start a speculative attempt on another node if the run is unusually slow; the first success wins',
   );
 
-/** What runs need of their node beside ways. */
+/** The flags for a run's memory and CPU requirements. */
 export interface NeedsFlags {
   readonly memory?: string;
   readonly cpus?: string;
@@ -161,20 +161,20 @@ export const collect = (value: string, before: readonly string[] = []): readonly
   value,
 ];
 
-/** What was written for a flag, read; undefined where nothing was. */
+/** Parses a flag's value. Returns undefined if the flag was not given. */
 export const flagOf = <T>(
   flag: string,
   written: string | undefined,
   read: (flag: string, written: string) => T,
 ): T | undefined => (written === undefined ? undefined : read(flag, written));
 
-/** As the fields of a request. */
+/** Converts the flags to request fields. */
 export const needsOf = ({ memory, cpus }: NeedsFlags): Pick<Submission, 'memory_bytes' | 'cpus'> => ({
   memory_bytes: flagOf('--memory', memory, sizeBytes),
   cpus: flagOf('--cpus', cpus, cpuCount),
 });
 
-/** When and where a run is to be carried out. */
+/** The flags that control when and where a run executes. */
 export interface UrgencyFlags extends NeedsFlags {
   readonly timeLimit?: string;
   readonly priority?: string;
@@ -211,7 +211,7 @@ export const withUrgencyOptions = (command: Command): Command =>
     .option('--after-any-end', 'start even if an --after run does not succeed')
     .option('--after-outputs', 'stage the output files of the --after runs in ./after/0, ./after/1, …');
 
-/** As the fields of a request. */
+/** Converts the flags to request fields. */
 export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
   after: flagOf('--after', flags.after, runIds),
   after_any_end: flags.afterAnyEnd,
@@ -229,7 +229,7 @@ export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
   finish_by: flagOf('--finish-by', flags.finishBy, deadline),
 });
 
-/** Also one a line, as they are printed. A single one is no list, which nodes of older versions would refuse. */
+/** Splits at commas and white space. A single id is not sent as a list, because older nodes reject lists. */
 function runIds(flag: string, value: string): string | string[] {
   const [first, ...others] = value.match(/[^\s,]+/g) ?? [];
   if (first === undefined) throw usage(flag, 'expected at least one run id');
@@ -239,7 +239,7 @@ function runIds(flag: string, value: string): string | string[] {
 const exitOrTimeout = (value: string): number | 'timeout' =>
   value === 'timeout' ? value : wholeNumber('--retry-on', value);
 
-/** Seconds from now, or the time as it was said, which the node checks. */
+/** Returns seconds from now, or a timestamp unchanged for the node to validate. */
 const deadline = (flag: string, value: string): number | string =>
   /^\d{4}-/.test(value) ? value : durationSeconds(flag, value);
 
@@ -253,7 +253,7 @@ function anyWholeNumber(name: string, value: string): number {
   return value.startsWith('-') ? -wholeNumber(name, value.slice(1)) : wholeNumber(name, value);
 }
 
-/** A whole number of 0 or more, as task programs take for their input size. */
+/** Parses a non-negative integer, such as an input size. */
 export function wholeNumber(name: string, value: string): number {
   const parsed = readInteger(value);
   if (parsed.ok && parsed.value >= 0) return parsed.value;

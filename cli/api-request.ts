@@ -1,4 +1,4 @@
-/** What can be asked of a node, and what it answers: types of `client/`, which has them from the OpenAPI document. */
+/** Request and response types of the REST client, derived from the OpenAPI types in `client/`. */
 import type { ClientPathsWithMethod, MethodResponse } from 'openapi-fetch';
 import type { FschedClient, Paths, Upload } from '../client/index.ts';
 
@@ -8,17 +8,17 @@ export type AnswerOf<M extends Method, P extends PathOf<M>> = MethodResponse<Fsc
 
 export type Headers = Readonly<Record<string, string>>;
 
-/** As it is sent, whatever is asked. */
+/** The untyped form of a request to any route. */
 export interface AnyRequest {
-  /** In place of the names in the path. */
+  /** Values for the path's parameters. */
   readonly path?: Readonly<Record<string, string>>;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
-  /** Sent as JSON where it isn't encoded yet. */
+  /** Sent as JSON unless it is `Encoded`. */
   readonly body?: unknown;
   readonly headers?: Headers;
   /** Error statuses that are returned like a success, for the caller to read. */
   readonly accepts?: readonly number[];
-  /** Aborted, it hangs up. */
+  /** Aborting it closes the connection. */
   readonly signal?: AbortSignal;
 }
 
@@ -31,7 +31,7 @@ type RequestOf<O> = O extends { parameters: infer Q }
 type RequestFor<M extends Method, P extends keyof Paths> =
   Paths[P] extends Record<M, infer O> ? RequestOf<O> : never;
 
-/** What is said after the path: nothing, where nothing has to be. */
+/** The arguments after the path. The request is optional if it has no required part. */
 export type Asked<M extends Method, P extends PathOf<M>> =
   object extends RequestFor<M, P> ? [asked?: RequestFor<M, P>] : [asked: RequestFor<M, P>];
 
@@ -52,12 +52,12 @@ export class Encoded {
 
 export const encodeJson = (text: string): Encoded => new Encoded(Buffer.from(text), 'application/json');
 
-/** What isn't text yet becomes JSON; the node reads both alike. */
+/** Values other than strings are sent as JSON, which the node accepts too. */
 type FormFields = { readonly [K in Exclude<keyof Upload, 'file'>]?: Upload[K] | string };
 
 /**
- * A form with one file. It is encoded with an empty one, and the content put in its place: what Node makes of a
- * `FormData` reads files faster than the network takes them, and so the whole file into memory.
+ * Builds a multipart form with one file. It encodes an empty file and then splices the content in, because Node's
+ * `FormData` ignores backpressure and would read the whole file into memory.
  */
 export async function makeForm(fields: FormFields, fileName: string, content: Blob): Promise<Encoded> {
   const form = new FormData();

@@ -1,4 +1,4 @@
-/** Which token `fsched` shows to a node, and to which it shows none. */
+/** Finds the API token to send to a node. */
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,14 +11,17 @@ import { SocketOwners } from '../node/os/socket-owners.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 
-/** Where a token may come from, the first that is given. Not from a flag: every user of a machine sees the flags of all. */
+/**
+ * The sources of a token, in order of precedence. No flag takes the token itself, because all local users can see
+ * command lines.
+ */
 export interface TokenSources {
   /** `--api-token-file`. */
   readonly file: string | null;
   readonly environment: Environment;
 }
 
-/** @throws CliError for a token that was named and can't be read */
+/** @throws CliError if an explicitly configured token cannot be read */
 export async function findToken(api: URL, { file, environment }: TokenSources): Promise<string | null> {
   if (file !== null) return readToken('--api-token-file', file);
   const { FSCHED_API_TOKEN: given, FSCHED_API_TOKEN_FILE: named } = environment;
@@ -43,8 +46,8 @@ function checkToken(what: string, token: string): string {
 }
 
 /**
- * The own token of a node of this machine, where there is one that we may read. While that node is down any user can listen in
- * its place, so it is shown only to its owner, and to root.
+ * The token of a local node, if it is readable. While that node is down, any user can listen on its port, so the token
+ * is sent only to a listener that runs as the token's owner or as root.
  */
 async function tokenOfNodeHere(api: URL, environment: Environment): Promise<string | null> {
   const dataDir = environment.FSCHED_DATA_DIR || defaultDataDir(environment, readHost());
@@ -57,7 +60,7 @@ async function tokenOfNodeHere(api: URL, environment: Environment): Promise<stri
   if (!environment.FSCHED_DATA_DIR && !(await nodeListensOn(dataDir, port))) return null;
   const listeners = await new SocketOwners().listenersOn(port).catch(() => null);
   const stranger = listeners?.find((user) => user !== 0 && user !== found.uid);
-  // Whoever takes the port between this look and the request gets nothing; a node that starts is asked again.
+  // Send nothing if there is no listener, since any user could bind the port next. A retry checks again.
   if (listeners?.length === 0) return null;
   if (listeners === null || stranger !== undefined) {
     note(

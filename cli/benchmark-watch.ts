@@ -1,4 +1,4 @@
-/** Follows a benchmark through the runs that it makes. */
+/** Shows the progress of a benchmark by polling its runs. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Run } from '../client/index.ts';
 import { mean } from '../protocols/schema/statistics.ts';
@@ -15,7 +15,7 @@ export interface BenchmarkWatchOptions {
   readonly taskId: string;
   /** Undefined: the size of the benchmark's first run. */
   readonly inputSize: number | undefined;
-  /** Called with the lines to show in place of the last ones. */
+  /** Called with lines that replace the previous ones. */
   readonly draw: (lines: readonly string[]) => void;
 }
 
@@ -53,7 +53,7 @@ export class BenchmarkWatch implements AsyncDisposable {
     }
   }
 
-  /** Empty when the node doesn't answer: the benchmark itself will say what is wrong. */
+  /** Returns an empty list on errors, because the benchmark request itself reports them. */
   async #list(): Promise<readonly Run[]> {
     const { taskId } = this.#options;
     const runs = await listRuns(this.#client, taskId).catch(() => []);
@@ -61,13 +61,13 @@ export class BenchmarkWatch implements AsyncDisposable {
   }
 }
 
-/** The curve so far of a benchmark's runs, in lines of at most 80 columns. */
+/** Draws the curve measured so far, in at most 80 columns. */
 export function describeProgress(runs: readonly Run[]): readonly string[] {
   const measure = runs.find((run) => run.measure !== null)?.measure;
   if (!measure) return ['running the program once without profiling …'];
   const seconds = new Map<number, number[]>();
   for (const run of runs) {
-    // After a fall-back to another profiler the points of the first no longer count.
+    // After a fallback to another profiler, the first profiler's points are ignored.
     if (run.measure?.profiler !== measure.profiler || run.measurement === null) continue;
     seconds.set(run.measure.ways, [...(seconds.get(run.measure.ways) ?? []), run.measurement.seconds]);
   }

@@ -1,4 +1,4 @@
-/** Clusters under names of one's own: `--api prod` stands for a URL with the token and the certificate that go with it. */
+/** Named clusters: `--api prod` selects a URL with its token and CA file from clusters.json. */
 
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import type { Environment } from '../node/config/config.ts';
@@ -7,7 +7,7 @@ import { readSmallFileSync } from '../node/os/small-file.ts';
 import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
-/** Paths are relative to the file that they stand in. */
+/** Paths are relative to clusters.json. */
 export interface KnownCluster {
   readonly api: string;
   readonly apiTokenFile?: string;
@@ -16,13 +16,13 @@ export interface KnownCluster {
 }
 
 const KEYS = ['api', 'apiTokenFile', 'caFile', 'tenant'];
-/** What can't be told from a host by its looks is one where no cluster is called so. */
+/** A value of this form is looked up as a cluster name first, and is otherwise treated as a host name. */
 const NAME = /^[A-Za-z][\w-]*$/;
 
 const fileOf = ({ XDG_CONFIG_HOME: given = '' }: Environment): string =>
   join(isAbsolute(given) ? given : join(homeDirectory(), '.config'), 'fsched', 'clusters.json');
 
-/** Null: it is no name of a cluster. @throws CliError for a file that says something else */
+/** Returns null if no cluster has this name. @throws CliError if the file is invalid */
 export function knownCluster(api: string, environment: Environment): KnownCluster | null {
   if (!NAME.test(api)) return null;
   const path = fileOf(environment);

@@ -2,7 +2,7 @@ import type { Run } from '../client/index.ts';
 import { formatBytes } from './format.ts';
 import type { Pair } from './table.ts';
 
-/** What is kept for runs beside ways, where it is not just one CPU. */
+/** Describes a run's CPU and memory reservation, unless it is the default of one CPU. */
 export function describeNeeds({
   memory_bytes: memory,
   cpus,

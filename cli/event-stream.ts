@@ -1,4 +1,4 @@
-/** Follows the events of a cluster at one node, for as long as it takes: a break costs none, for it goes on by the last id. */
+/** Follows the cluster's events from one node. After a disconnection it resumes by event id, so none are lost. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Event, Paths } from '../client/index.ts';
 import { backOff } from '../node/lib/back-off.ts';
@@ -8,12 +8,15 @@ import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 
 const PAUSE = { firstMs: 100, longestMs: 2_000 };
-/** A node says something every 15 s, if only that nothing happens. */
+/** A node sends a heartbeat every 15 s, so this much silence means a dead connection. */
 const SILENT_MS = 45_000;
-/** What a node that is restarted, or has no room, is back from. */
+/** Transient failures, such as a node that is restarting or at its stream limit. */
 const MENDS: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
 
-/** Until `signal` aborts; `tell` hears of breaks. Throws `CliError` where the node can't be asked at all, or refuses. */
+/**
+ * Yields events until `signal` aborts, and reports disconnections to the callback. Throws `CliError` if the node is
+ * unreachable from the start or refuses the request.
+ */
 export async function* followEvents(
   client: ApiClient,
   query: Paths['/events']['get']['parameters']['query'],
@@ -21,7 +24,7 @@ export async function* followEvents(
   tell: (clause: string) => void = note,
 ): AsyncGenerator<Event> {
   let lastId: string | null = null;
-  /** Streams that ended, or never began, since the last event. */
+  /** Failed or ended connections since the last event. */
   let breaks = 0;
   let state: 'new' | 'connected' | 'broken' = 'new';
   while (!signal.aborted) {

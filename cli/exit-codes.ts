@@ -1,7 +1,7 @@
-/** How `fsched` ends. Scripts rely on these numbers: they never change their meaning. */
+/** The exit codes of `fsched`. Scripts rely on them, so their meanings never change. */
 export const EXIT = {
   OK: 0,
-  /** The command did its part, but the program that it ran, the benchmark or the demo failed. */
+  /** The command itself worked, but the program that it ran, the benchmark or the demo failed. */
   FAILED: 1,
   USAGE: 2,
   UNREACHABLE: 3,
@@ -14,7 +14,7 @@ export const EXIT = {
   DATA_DIR_IN_USE: 11,
   NO_PERMISSION: 12,
   START_FAILED: 13,
-  /** A mistake in fsched itself. */
+  /** A bug in fsched itself. */
   INTERNAL: 70,
   /** For the command given to `fsched profile`, as in a shell. */
   CANNOT_EXECUTE: 126,
@@ -35,7 +35,7 @@ export const EXIT_HELP = `Exit codes:
   6  not found                            70  internal error
                                          130  interrupted (143: terminated)`;
 
-/** Ends the program with `exitCode` after `message`, a clause in lower case that says what to do. */
+/** Makes the program print `message` and exit with `exitCode`. The message is lower-case and says what to do. */
 export class CliError extends Error {
   override readonly name = 'CliError';
   readonly exitCode: ExitCode;
@@ -44,7 +44,7 @@ export class CliError extends Error {
     this.exitCode = exitCode;
   }
 
-  /** `what` went wrong, and why. */
+  /** Builds an error with the message "`what`: the cause's message". */
   static because(exitCode: ExitCode, what: string, cause: unknown): CliError {
     return new CliError(exitCode, `${what}: ${messageOf(cause)}`, { cause });
   }

@@ -1,2 +1,2 @@
-/** Quantities in words for people: the same words as in the dashboard. */
+/** Formatters for quantities, shared with the dashboard. */
 export * from '../node/lib/format.ts';

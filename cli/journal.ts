@@ -7,7 +7,7 @@ export const ERROR_PREFIX = '<3>';
 /** By pino's level. */
 const PREFIXES: Readonly<Record<string, string>> = { 60: '<2>', 50: ERROR_PREFIX, 40: '<4>', 20: '<7>' };
 
-/** The variable alone does not tell: a process inherits it even if its standard error is redirected. */
+/** The variable alone is not enough, because a process inherits it even if its standard error is redirected. */
 export function logsToJournal({ JOURNAL_STREAM }: Environment): boolean {
   const stream = orNull(() => fstatSync(2, { bigint: true }));
   return stream !== null && JOURNAL_STREAM === `${stream.dev}:${stream.ino}`;

@@ -1,8 +1,7 @@
 /**
- * What becomes of a daemon whose code met what nobody thought of: an exception or a rejection that nothing handles. It
- * ends at once. To go on would be to vote, write and lend from a state that no part knows to be whole; what counts is on
- * disk, programs die with the daemon, its next start sweeps what they left, and meanwhile the cluster does without it.
- * Its parts aren't stopped in order: they are what can't be trusted any more.
+ * Exits the daemon immediately on an uncaught exception or unhandled rejection. Continuing would mean voting, writing
+ * and allocating from state that may be corrupt, so there is no orderly shutdown either. Exiting is safe: committed
+ * data is on disk, programs die with the daemon, and the next start cleans up after them.
  */
 import type { Logger } from '../node/lib/ports.ts';
 import { EXIT } from './exit-codes.ts';

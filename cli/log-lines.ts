@@ -1,8 +1,8 @@
-/** Lines of the log for people at a terminal; programs read them as JSON. */
+/** Formats JSON log records for a terminal. */
 import { styleText } from 'node:util';
 import { printable, printableLines } from '../protocols/schema/text.ts';
 
-/** Pino's numbers. */
+/** Keyed by pino's numeric levels. */
 const LEVELS: Readonly<Record<number, readonly [word: string, colour: 'red' | 'yellow' | 'cyan' | 'dim']>> = {
   50: ['error', 'red'],
   40: ['warn ', 'yellow'],
@@ -10,12 +10,12 @@ const LEVELS: Readonly<Record<number, readonly [word: string, colour: 'red' | 'y
   20: ['debug', 'dim'],
 };
 
-/** What stands in its own place, or goes without saying at the terminal of a node. */
+/** Fields that have a fixed position in the line, or that are redundant at a node's own terminal. */
 const PLACED = new Set(['level', 'time', 'room', 'msg', 'node', 'err', 'error']);
 
 /**
- * `12:03:04.123 warn  master  run requeued  run=… node=…`, and below it where an error came from.
- * @param line of JSON, as pino writes it; anything else stays as it is
+ * Formats a record as `12:03:04.123 warn  master  run requeued  run=… node=…`, followed by any stack trace.
+ * @param line a JSON record from pino; other text is returned unchanged
  */
 export function readableLine(line: string, stream: NodeJS.WritableStream = process.stderr): string {
   let fields: Record<string, unknown>;
@@ -31,7 +31,7 @@ export function readableLine(line: string, stream: NodeJS.WritableStream = proce
   const stack = isRecord(error) && typeof error.stack === 'string' ? error.stack : null;
   const told = Object.entries(fields).filter(([name]) => !PLACED.has(name));
   if (error !== undefined && stack === null) told.push(['error', error]);
-  // Rooms are at most ten letters long.
+  // Module names have at most ten letters.
   const head = [
     paint('dim', momentOf(fields.time)),
     paint(colour, word),
@@ -46,11 +46,11 @@ export function readableLine(line: string, stream: NodeJS.WritableStream = proce
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null;
 
-/** As it is where that is one word, else as JSON. */
+/** Shows a single word unquoted, and anything else as JSON. */
 const shown = (value: unknown): string =>
   printable(typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value));
 
-/** In the time of this machine. */
+/** Formats the time of day in the local time zone. */
 function momentOf(time: unknown): string {
   const date = new Date(Number(time ?? Number.NaN));
   if (Number.isNaN(date.getTime())) return ' '.repeat(12);

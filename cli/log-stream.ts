@@ -4,10 +4,10 @@ import { writeSync } from 'node:fs';
 const STDERR = 2;
 
 /**
- * What can't be written, as to a file on a full disk, is lost, and its lines are counted: the stream that the logger
- * brings along ends the process over it, or tries for ever.
- * @param present how a line of JSON is written
- * @param write as `writeSync` of standard error
+ * Drops and counts lines that cannot be written, for example to a full disk. Pino's own stream would crash the process
+ * or retry forever.
+ * @param present formats a JSON line
+ * @param write behaves like `writeSync` on standard error
  */
 export function makeLogStream(
   present = (line: string): string => line,
@@ -26,7 +26,7 @@ export function makeLogStream(
   return {
     write(line) {
       const loss = `${JSON.stringify({ level: 40, lost, msg: 'log lines were dropped' })}\n`;
-      // A line that was cut off half-way ends here, so that the next one is whole.
+      // Start with a line break, in case the last line was only partly written.
       const told = lost === 0 ? '' : `\n${present(loss)}`;
       if (writeAll(told + present(line))) lost = 0;
       else lost += 1;

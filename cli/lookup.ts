@@ -1,4 +1,4 @@
-/** Finds what a person means: by an id, the beginning of one, or a name. */
+/** Resolves user input (an id, an id prefix or a name) to a task, run or member. */
 
 import type { Paths, Run, RunDetail, RunList, Task, TaskList, Worker } from '../client/index.ts';
 import { parseAlias } from '../protocols/schema/alias.ts';
@@ -7,22 +7,22 @@ import { DEFAULT_TENANT, tenantOf } from '../protocols/schema/tenant.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
-/** What people call nodes by their ids. Of one that nobody knows any more, or whom it can't tell, the end of its id. */
+/** Returns a function that maps node ids to names. An unknown node is shown by the end of its id. */
 export async function nodeNames(client: ApiClient): Promise<(id: string) => string> {
   const cluster = await client.get('/cluster').catch(() => null);
   const names = new Map((cluster?.members ?? []).map(({ id, name }) => [id, name]));
   return (id) => names.get(id) ?? `…${id.slice(-8)}`;
 }
 
-/** As many as the API lists at once. */
+/** The API's maximum page size. */
 const MOST_AT_ONCE = 1000;
 
-/** Every id begins with nothing at all: a variable of a script that isn't set would name the only one there is. */
+/** An empty prefix matches every id, so an unset shell variable would otherwise select the only object. */
 function refuseEmpty(what: string, wanted: string): void {
   if (wanted === '') throw new CliError(EXIT.USAGE, `the id is empty: specify one of the ${what}`);
 }
 
-/** The only one that fits, or null where none does. Throws a usage error for several, and for an empty id. */
+/** Returns the only candidate, or null if there is none. Throws a usage error for several, or for an empty id. */
 export function onlyOne<T>(
   what: string,
   wanted: string,
@@ -34,7 +34,7 @@ export function onlyOne<T>(
   throw new CliError(EXIT.USAGE, `${candidates.length} ${what} match ${JSON.stringify(wanted)}: ${advice}`);
 }
 
-/** By its name, its peer id or the beginning of that. */
+/** Finds a member by name, peer id or peer id prefix. */
 export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: readonly T[], wanted: string): T {
   const named = members.filter(({ id, name }) => id === wanted || name === wanted);
   const fitting = named.length > 0 ? named : members.filter(({ id }) => id.startsWith(wanted));
@@ -65,7 +65,7 @@ async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsup
 const lookUpName = (client: ApiClient, name: string): ReturnType<typeof lookUp> =>
   lookUp(client.get('/functions/{name}', { path: { name } }));
 
-/** False while the master, or the node that is asked, runs a release without per-tenant names. */
+/** False while the master, or the contacted node, runs a release without per-tenant names. */
 export const hasTenantNames = async (client: ApiClient): Promise<boolean> =>
   (await lookUpName(client, '-')) !== 'unsupported';
 
@@ -85,7 +85,7 @@ const fitsInPath = (name: string): boolean => name !== '.' && name !== '..' && n
 
 /**
  * Finds a task by id, NAME, NAME@VERSION, NAME@ALIAS or id prefix, in that order. Only a full id can select another
- * tenant's task: a prefix such as `add` cannot be told from a name.
+ * tenant's task, because a prefix such as `add` is indistinguishable from a name.
  */
 export async function findTask(client: ApiClient, wanted: string): Promise<Task> {
   refuseEmpty('tasks', wanted);
@@ -125,7 +125,7 @@ const matchName = (tasks: readonly Task[], wanted: string): Task | undefined =>
   tasks.find(({ name }) => name === wanted) ??
   tasks.find(({ name, version }) => `${name}@${version}` === wanted);
 
-/** The beginning of an id stands for one of the latest runs. */
+/** Finds a run by its id, or a recent run by an id prefix. */
 export async function findRun(client: ApiClient, wanted: string): Promise<RunDetail> {
   refuseEmpty('runs', wanted);
   try {
@@ -154,7 +154,7 @@ export const firstTasks = (client: ApiClient, limit = Number.POSITIVE_INFINITY):
 
 type Page<K extends string> = Pick<RunList, 'total' | 'next'> & Record<K, unknown[]>;
 
-/** So many items of a list, in as many requests as that takes. */
+/** Fetches the first `limit` items of a list, following its pages. */
 export async function firstOf<K extends string, P extends Page<K>>(
   key: K,
   limit: number,
@@ -164,12 +164,12 @@ export async function firstOf<K extends string, P extends Page<K>>(
   for (let cursor: string | undefined; ; ) {
     const page = await fetchPage({ limit: Math.min(limit - items.length, MOST_AT_ONCE), cursor });
     items.push(...page[key]);
-    // Whoever tells of a next page and has nothing on this one isn't asked for ever.
+    // Stop at an empty page even if it has a cursor, to avoid an endless loop.
     if (!page.next || page[key].length === 0 || items.length >= limit) return { ...page, [key]: items };
     cursor = page.next;
   }
 }
 
-/** The last line of a list that isn't whole. */
+/** The last line of a truncated list. */
 export const tellMore = (total: number, shown: number): readonly string[] =>
   total > shown ? [`… and ${total - shown} more: --limit ${total}`] : [];

@@ -1,4 +1,4 @@
-/** The program `fsched`: parses the command line and turns whatever goes wrong into a sentence and an exit code. */
+/** The entry point of `fsched`: parses the command line, and turns any error into a message and an exit code. */
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
 import { printableJson, printableLines } from '../protocols/schema/text.ts';
@@ -7,15 +7,15 @@ import { ERROR_PREFIX, logsToJournal } from './journal.ts';
 import { note, noteLines } from './output.ts';
 import { makeProgram } from './program.ts';
 
-/** For programs, which said --json. */
+/** The error format for --json. */
 const toJson = (error: unknown) => ({
   error: messageOf(error),
-  /** Of the API: what it refused it for. */
+  /** The API's error code, if there is one. */
   code: error instanceof Error && 'code' in error ? error.code : null,
   exit_code: error instanceof CliError ? error.exitCode : EXIT.INTERNAL,
 });
 
-/** Tells the person what went wrong; returns the exit code. */
+/** Prints the error and returns the exit code. */
 function report(error: unknown): number {
   // Commander has already printed its message, or the help that was asked for.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE;
@@ -34,9 +34,9 @@ function report(error: unknown): number {
   return isExpected ? error.exitCode : EXIT.INTERNAL;
 }
 
-// There is nobody left to tell.
+// If standard error fails, there is nowhere to report that.
 process.stderr.on('error', () => undefined);
-// `fsched runs | head`: the reader has seen enough. For a command that minds, its exit code says so already.
+// EPIPE is normal, as in `fsched runs | head`. A command for which it is a failure has set its exit code already.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.exit(error.code === 'EPIPE' ? (process.exitCode ?? EXIT.OK) : EXIT.INTERNAL);
 });

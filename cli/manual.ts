@@ -1,14 +1,14 @@
-/** Manual pages (man(7)) of the commands, made of what `--help` says: `fsched`, and one for each of its commands. */
+/** Generates man(7) pages from the `--help` texts: one for `fsched` and one for each command. */
 import type { EventEmitter } from 'node:events';
 import type { Command, Option } from 'commander';
 
 export interface ManualOptions {
   readonly version: string;
-  /** The day of the version, as in 2026-01-31. */
+  /** The release date, such as 2026-01-31. */
   readonly date: string;
 }
 
-/** Texts by the names of their files, such as `fsched-run.1`. */
+/** Returns the pages by file name, such as `fsched-run.1`. */
 export function manualPages(program: Command, options: ManualOptions): ReadonlyMap<string, string> {
   const pages = [program, ...program.commands].map(
     (command) => [`${pageOf(command)}.1`, page(command, options)] as const,
@@ -20,7 +20,7 @@ const pathOf = (command: Command): readonly string[] =>
   command.parent === null ? [command.name()] : [...pathOf(command.parent), command.name()];
 const pageOf = (command: Command): string => pathOf(command).join('-');
 
-/** As text that no formatter takes for anything else. */
+/** Escapes text for roff. */
 const plain = (text: string): string =>
   text
     .replaceAll('\\', '\\e')
@@ -73,11 +73,11 @@ function usage(command: Command): string {
   return [bold(pathOf(command).join(' ')), `[${italic('options')}]`, ...values].join(' ');
 }
 
-/** What the help says at its end. Its lines are laid out already. */
+/** The text at the end of a command's help, which is already formatted. */
 function described(command: Command, heading: string): readonly string[] {
   const pieces: string[] = [];
   const write = (text: string): void => void pieces.push(text);
-  // Its types hide that it is one.
+  // Commander's types do not declare that a command is an EventEmitter.
   (command as Command & Pick<EventEmitter, 'emit'>).emit('afterHelp', { error: false, command, write });
   const text = pieces.join('').trim();
   return text === '' ? [] : [heading, '.nf', plain(text).replaceAll(/\n{2,}/g, '\n.sp\n'), '.fi'];

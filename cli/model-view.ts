@@ -1,4 +1,4 @@
-/** The model and its versions, and an explanation, in words for people. */
+/** Formats the model, its versions and explanations for the terminal. */
 
 import type { Explanation, Model } from '../client/index.ts';
 import { describeMode } from '../node/present/mode-text.ts';
@@ -7,7 +7,7 @@ import { drawExplanation } from './plot.ts';
 import { type Column, formatPairs, formatTable, type Pair } from './table.ts';
 
 type Version = Model['versions'][number];
-/** A version tells more. */
+/** The fields that dropped models and versions have in common. */
 type Row = Model['dropped'][number];
 
 const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;

@@ -1,26 +1,26 @@
-/** What a command says: results on standard output, everything else on standard error. */
+/** Command output. Results go to standard output, and everything else to standard error. */
 import type { Environment } from '../node/config/config.ts';
 import { printable, printableJson, printableLines } from '../protocols/schema/text.ts';
 
-/** Where a line may hold colours, they are only these: the ones that we draw in. */
+/** The only escape sequences that are allowed through are the colours that the CLI draws with. */
 const ESCAPE = '\u001b';
 const OUR_COLOUR = new RegExp(`(${ESCAPE}\\[(?:0|3[1-6]|9[56])m)`);
 
-/** Lines for people. Whatever stands in them, and whoever said it, nothing of it reaches the terminal but text. */
+/** Prints lines with control characters escaped, because they may contain untrusted text. */
 export function print(lines: readonly string[], { colour = false } = {}): void {
   process.stdout.write(
     lines.map((line) => `${colour ? printableButColour(line) : printable(line)}\n`).join(''),
   );
 }
 
-/** The same for one line that is ours but for its words. */
+/** Escapes the control characters in a line, except for the CLI's own colours. */
 export const printableButColour = (line: string): string =>
   line
     .split(OUR_COLOUR)
     .map((part, index) => (index % 2 === 1 ? part : printable(part)))
     .join('');
 
-/** Shows an answer: as it is for programs, that said --json, in lines for people. */
+/** Prints a response as JSON with --json, and otherwise as the lines from `describe`. */
 export function show<T>(
   { json }: { readonly json?: boolean | undefined },
   answer: T,
@@ -31,12 +31,12 @@ export function show<T>(
   else print(describe(answer), style);
 }
 
-/** The clause may be of another machine. */
+/** Prints a message on standard error. It is escaped, because it may come from another machine. */
 export function note(clause: string): void {
   process.stderr.write(`fsched: ${printable(clause)}\n`);
 }
 
-/** For a message that ends in a log or a stack trace. Indenting keeps those lines from passing as ours. */
+/** For a message that ends in a log or a stack trace. Those lines are indented, so that they cannot pose as ours. */
 export function noteLines(message: string): void {
   const [first = '', ...rest] = message.trimEnd().split(/\r?\n/);
   note(first);
@@ -44,9 +44,8 @@ export function noteLines(message: string): void {
 }
 
 /**
- * Passes on what a program wrote, piece by piece: byte for byte to a file or another program, but without control
- * characters (tabs and ends of lines aside) to a person's terminal, which they could take over. Returns how to write a
- * piece; false: wait for `drain`.
+ * Returns a function that writes a program's output: unchanged to a file or pipe, and without control characters
+ * (except tabs and line breaks) to a terminal. If the function returns false, wait for `drain`.
  */
 export function passOn(stream: NodeJS.WriteStream): (piece: Uint8Array | string) => boolean {
   if (stream.isTTY !== true) return (piece) => stream.write(piece);
@@ -55,11 +54,11 @@ export function passOn(stream: NodeJS.WriteStream): (piece: Uint8Array | string)
     stream.write(printableLines(typeof piece === 'string' ? piece : decoder.decode(piece, { stream: true })));
 }
 
-/** Colour is for people at a terminal who have not said no (https://no-color.org). */
+/** Colour is used only on a terminal, and only if the user has not opted out (https://no-color.org). */
 export const mayColour = (environment: Environment): boolean =>
   process.stdout.isTTY && !environment.NO_COLOR && environment.TERM !== 'dumb';
 
-/** Shows lines on standard error in place of the last ones, only to a person at a terminal. */
+/** Returns a function that redraws lines in place on standard error. It does nothing without a terminal. */
 export function drawInPlace(): (lines: readonly string[]) => void {
   if (process.stderr.isTTY !== true) return () => {};
   let drawn = 0;
@@ -73,8 +72,8 @@ export function drawInPlace(): (lines: readonly string[]) => void {
 const TELL_MS = 10_000;
 
 /**
- * For what takes minutes: in place at a terminal, and elsewhere the first line now and then, where it is another, so that
- * nobody takes silence for a program that hangs.
+ * Shows the progress of a long operation. Without a terminal, it prints the first line periodically if that has
+ * changed, so that the command does not appear to hang.
  */
 export function drawProgress(everyMs = TELL_MS): (lines: readonly string[]) => void {
   if (process.stderr.isTTY === true) return drawInPlace();
@@ -86,7 +85,7 @@ export function drawProgress(everyMs = TELL_MS): (lines: readonly string[]) => v
   };
 }
 
-/** Says in the same way, second by second, that something still goes on. Returns what ends it. */
+/** Shows a message and the elapsed seconds in place on a terminal. Returns a function that stops it. */
 export function showProgress(what: () => string): () => void {
   const draw = drawInPlace();
   const startedMs = performance.now();

@@ -1,4 +1,4 @@
-/** Draws how much slower a program is with fewer ways, in the characters of a terminal: as measured, as predicted. */
+/** Plots measured and predicted slowdown against ways, as text. */
 import type { Explanation } from '../client/index.ts';
 import { quantileCurve } from '../predictor/choose-ways.ts';
 import { dotLabel, measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
@@ -11,11 +11,11 @@ const LABEL_WIDTH = 8;
 const INDENT = ' '.repeat(LABEL_WIDTH + 2);
 /** Leaves room for the axis and for the unit after the last count. */
 const MOST_COLUMNS = TABLE_WIDTH - LABEL_WIDTH - 10;
-/** A flat curve is drawn at the bottom of this, so that it looks flat. */
+/** The minimum top of the slowdown axis, so that a flat curve looks flat. */
 const LEAST_TOP = 1.2;
 const MARK = { measured: '●', between: '·', expected: '━', band: '░', chosen: '│', allowed: '╌' } as const;
 
-/** Slowdowns of 1 to that of `top` over 1 to `ways` ways. */
+/** A character grid with 1 to `ways` ways on the x axis and slowdowns from 1 to `top` on the y axis. */
 class Canvas {
   readonly width: number;
   readonly top: number;
@@ -45,11 +45,11 @@ class Canvas {
     const line = this.#cells[this.#row(slowdown)];
     if (line !== undefined && column < line.length) line[column] = mark;
   }
-  /** All rows of a column that lie between two slowdowns. */
+  /** Fills a column between two slowdowns. */
   fill(column: number, low: number, high: number, mark: string): void {
     for (let row = this.#row(high); row <= this.#row(low); row += 1) (this.#cells[row] ?? [])[column] = mark;
   }
-  /** Calls `draw` for each column with the ways that it stands for. */
+  /** Calls `draw` with each column and its fractional number of ways. */
   across(draw: (column: number, ways: number) => void): void {
     for (let x = 0; x < this.width; x += 1)
       draw(x, this.width === 1 ? 1 : 1 + (x / (this.width - 1)) * (this.#ways - 1));
@@ -64,7 +64,7 @@ class Canvas {
     return [...drawn, `${' '.repeat(LABEL_WIDTH)} └${'─'.repeat(this.width)}`];
   }
 
-  /** As many of the counts as there is room for, the first of them first. */
+  /** Draws the axis labels that fit. Earlier entries of `counts` take priority. */
   ticks(counts: readonly number[], unit: string, label: (count: number) => string = String): string {
     const line = Array<string>(this.width + 6).fill(' ');
     for (const count of counts) {
@@ -83,7 +83,7 @@ export interface PlottedPoint {
   readonly seconds: number;
 }
 
-/** Lines of at most 80 columns: slowdown relative to the fastest point, over 1 to `ways` ways; none without points. */
+/** Plots the slowdown relative to the fastest point in at most 80 columns. Empty if there are no points. */
 export function drawCurve(points: readonly PlottedPoint[], ways: number): readonly string[] {
   const known = points.filter((point) => point.seconds > 0).toSorted((a, b) => a.ways - b.ways);
   if (known.length === 0) return [];
@@ -103,14 +103,14 @@ export function drawCurve(points: readonly PlottedPoint[], ways: number): readon
   });
   for (const point of curve) canvas.mark(canvas.column(point.ways), point.slowdown, MARK.measured);
   const counts = curve.map((point) => point.ways);
-  // The ends come first.
+  // List the two ends first, so that they are always labelled.
   return [...canvas.lines(), canvas.ticks([counts[0] ?? 1, counts.at(-1) ?? 1, ...counts], 'ways')];
 }
 
-/** Of the sizes that are drawn; each is so much larger than the one before as all others. */
+/** The number of cache sizes that are plotted. They are spaced logarithmically. */
 const SIZES = MOST_COLUMNS - 1;
 
-/** Draws how much slower a program is with less cache, over sizes, and where the ways of `cache` lie. */
+/** Plots slowdown against cache size, and marks the ways of `cache`. */
 export function drawSizes(
   { curve, neededWays }: Portrait,
   { ways, wayBytes }: CacheGeometry,
@@ -141,7 +141,7 @@ export function drawSizes(
   ];
 }
 
-/** Draws an explained prediction: band, expected curve, measured points, choice. None where nothing is predicted. */
+/** Plots a prediction's uncertainty band, expected curve, measured points and chosen ways. Empty without one. */
 export function drawExplanation(explained: Explanation): readonly string[] {
   const { slowdown, quantiles, max_slowdown: allowed, cache, needed } = explained;
   if (slowdown.length === 0) return [];

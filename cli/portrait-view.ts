@@ -1,4 +1,4 @@
-/** What `fsched profile` found out, drawn and in words. */
+/** Formats the results of `fsched profile`. */
 
 import { byInputSize, growthOf, type Portrait } from '../predictor/onepass/portrait.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
@@ -7,10 +7,10 @@ import { formatBytes, plural } from './format.ts';
 import { drawSizes } from './plot.ts';
 import { formatPairs, formatTable, type Pair } from './table.ts';
 
-/** More steps than these are a slope. */
+/** A curve with more steps than this is described as a gradual slope. */
 const MOST_STEPS = 4;
 
-/** @param portraits that of the size that was asked for first */
+/** The first entry is for the requested input size. */
 export function describePortraits(portraits: readonly Portrait[], cache: CacheGeometry): readonly string[] {
   const [first] = portraits;
   if (first === undefined) return [];
@@ -43,7 +43,7 @@ function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry)
   ];
 }
 
-/** A shim of pyenv or asdf starts some thirty programs before the one that is meant. */
+/** Warns about wrappers: a pyenv or asdf shim starts about thirty programs before the intended one. */
 const inWords = ({ count, mostly, share }: ProcessCensus): string =>
   `${count}, each simulated with its own cache; ${Math.round(share * 100)} % of the work is ${mostly}; to exclude a wrapper, run the interpreter directly`;
 

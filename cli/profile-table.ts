@@ -1,4 +1,4 @@
-/** What was measured of a task at one input size: a plot, a table with a bar for each way count, and advice. */
+/** Formats a task's profile for one input size: a plot, a table with a bar for each way count, and advice. */
 import type { Explanation, Profile } from '../client/index.ts';
 import { formatBytes, formatSeconds } from './format.ts';
 import { inOwnWords } from './own-words.ts';
@@ -46,7 +46,7 @@ export function describeRecommendation({
   ];
 }
 
-/** The first and the last of points that follow each other and look the same. */
+/** Merges consecutive points that would print the same. Returns the first and last point of each group. */
 function rowsOf(points: readonly Point[]): (readonly [Point, Point])[] {
   const rows: (readonly [Point, Point])[] = [];
   const textOf = (point: Point): string => formatSeconds(timeOf(point)) + spreadOf(point);

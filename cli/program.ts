@@ -1,11 +1,11 @@
-/** The command line of `fsched` as a tree of commands, from which its help, completion and manual pages are made. */
+/** The command tree of `fsched`, from which its help, completion and manual pages are generated. */
 import { Command } from 'commander';
 import type { Environment } from '../node/config/config.ts';
 import { VERSION } from '../node/lib/version.ts';
 import { printableLines } from '../protocols/schema/text.ts';
 import { EXIT_HELP } from './exit-codes.ts';
 
-/** Adds a command to the program; `make` is for those that are about the program itself. */
+/** Adds a command to the program. `make` is for commands that inspect the whole command tree. */
 type Register = (program: Command, environment: Environment, make: typeof makeProgram) => void;
 
 /** Commands by help heading, in help order. Each is loaded on demand, to keep start-up fast. */
@@ -95,7 +95,7 @@ const EXAMPLES = `Examples:
   fsched runs --state failed                 list failed runs
   fsched deploy --help                       show the options of a command`;
 
-/** @param first word of the command line: of a command that it names no other is loaded */
+/** @param first the first argument; if it names a command, only that command is loaded */
 export async function makeProgram(environment: Environment, first = ''): Promise<Command> {
   const program = new Command('fsched')
     .description('Peer-to-peer Function-as-a-Service scheduler that partitions the last-level cache.')
@@ -115,7 +115,7 @@ export async function makeProgram(environment: Environment, first = ''): Promise
   return program.helpCommand('help [command]', 'show the help of a command');
 }
 
-/** Without the `[options]` that every command has, which would leave no room for what it does. */
+/** Omits `[options]`, which every command has, to leave room for the description. */
 function describeUsage(command: Command): string {
   const values = command.registeredArguments.map((value) =>
     value.required ? `<${value.name()}>` : `[${value.name()}]`,

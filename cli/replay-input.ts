@@ -1,4 +1,4 @@
-/** What the nodes tell of a cluster, as `node/scheduler/replay.ts` takes it. */
+/** Converts REST responses to the input of `node/scheduler/replay.ts`. */
 
 import type { Run, Worker } from '../client/index.ts';
 import type { DomainOffer } from '../node/scheduler/capacity/offers.ts';
@@ -10,13 +10,13 @@ import { firstTasks } from './lookup.ts';
 
 const timeOf = (text: string | null): number => (text === null ? Number.NaN : Date.parse(text));
 
-/** How long it waited before its last attempt, in ms. */
+/** How long the run waited before its last attempt, in ms. */
 export const waitOf = (run: Run): readonly number[] => {
   const waitedMs = timeOf(run.assigned_at) - timeOf(run.created_at);
   return pastOf(run).length === 0 ? [] : [Math.max(0, waitedMs)];
 };
 
-/** Those that are over, by their last attempt. */
+/** Describes a finished run by its last attempt. Empty for any other run. */
 export function pastOf(run: Run): readonly PastRun[] {
   const tookMs = timeOf(run.finished_at) - timeOf(run.assigned_at);
   if (run.purpose !== 'run' || Number.isNaN(tookMs)) return [];
@@ -45,7 +45,7 @@ export function pastOf(run: Run): readonly PastRun[] {
   return [{ run: createRun(spec, null), tookMs: Math.max(0, tookMs) }];
 }
 
-/** As they are when nobody runs there. */
+/** The node's LLC domains as they would be with no runs on them. */
 export const domainsOf = ({ id: node, llc, labels, drained }: Worker): readonly DomainOffer[] =>
   drained
     ? []
@@ -58,7 +58,7 @@ export const domainsOf = ({ id: node, llc, labels, drained }: Worker): readonly 
         return { node, domain: id, wayBytes, minWays, labels, ...room };
       });
 
-/** What tenants and functions may have now. */
+/** Fetches the current limits of tenants and functions. */
 export async function rulesOf(client: ApiClient, members: readonly Worker[]): Promise<ReplayDependencies> {
   const { tenants } = await client.get('/tenants');
   const { tasks } = await firstTasks(client);

@@ -1,4 +1,4 @@
-/** Draws where the time of a run went. */
+/** Draws the phases of a run on a timeline. */
 
 import type { RunDetail } from '../client/index.ts';
 import { type Phase, phasesOf } from '../node/present/run-phases.ts';

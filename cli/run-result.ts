@@ -1,4 +1,4 @@
-/** The end of a run, as the commands that wait for one show it. */
+/** Prints the result of a finished run, for the commands that wait for one. */
 
 import type { Result } from '../client/index.ts';
 import { describeMode } from '../node/present/mode-text.ts';
@@ -6,7 +6,7 @@ import { EXIT, type ExitCode } from './exit-codes.ts';
 import { formatBytes, formatSeconds, plural } from './format.ts';
 import { note, noteLines, passOn } from './output.ts';
 
-/** Passes the program's output on and sums the run up on standard error. */
+/** Prints the program's output, and a summary of the run on standard error. */
 export function showResult(
   result: Result,
   mode: string | null,
@@ -27,7 +27,7 @@ export function noteTruncated(result: Result | null, stream: 'stdout' | 'stderr'
   );
 }
 
-/** Sums a run up on standard error. */
+/** Prints a summary of the run on standard error. */
 export function noteEnd(result: Result, mode: string | null, nameOf: (node: string) => string): void {
   noteTruncated(result, 'stdout');
   noteTruncated(result, 'stderr');
@@ -50,7 +50,7 @@ export function noteEnd(result: Result, mode: string | null, nameOf: (node: stri
   else if (result.error !== null) note(result.error);
 }
 
-/** Nodes of older versions tell no bytes. */
+/** Older nodes omit the base64 fields. */
 const isBinary = (base64: string | null | undefined): base64 is string => typeof base64 === 'string';
 
 const bytesOf = (text: string, base64: string | null): Uint8Array | string =>
@@ -62,7 +62,7 @@ export function noteBinary(stream: string, base64: string | null | undefined): v
     note(`${stream} is binary, not UTF-8: redirect it to a file or pipe for the exact bytes`);
 }
 
-/** In one line why a run wanted so many ways. */
+/** Explains in one line why a run requested its number of ways. */
 export function describeChoice(choice: NonNullable<Result['choice']>): string {
   const { needed, ways, expected_slowdown, at_most, max_slowdown, model, model_version } = choice;
   const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${needed} needed)`;
@@ -71,7 +71,7 @@ export function describeChoice(choice: NonNullable<Result['choice']>): string {
   return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${bound}, by ${by}`;
 }
 
-/** Empty where nothing was counted. */
+/** Empty if the occupancy was not measured. */
 function describeOccupancy({ cache_use: use }: Result): string {
   const peak = use?.occupancy_bytes?.peak;
   return peak === undefined ? '' : `peak cache occupancy ${formatBytes(peak)}`;

@@ -55,7 +55,7 @@ const VARIABLE: SecretKind = {
 
 type Secrets = Record<string, string> | undefined;
 
-/** As REST takes them; undefined without any. */
+/** Returns the secrets in their REST form, or undefined if there are none. */
 export const readSecrets = ({ secret }: SecretFlags): Promise<Secrets> => readAll(FILE, secret);
 
 export async function readFunctionSecrets({
@@ -98,7 +98,7 @@ async function readAll(kind: SecretKind, given: readonly string[] | undefined): 
   const files = new Map<string, string>();
   for (const written of given) {
     const [, name, file] = /^([^=]*)=(.+)$/s.exec(written) ?? [];
-    // Not repeated: whoever gets the form wrong may have written the secret itself.
+    // Do not echo the argument, because the user may have written the secret itself.
     if (name === undefined || file === undefined)
       throw new CliError(EXIT.USAGE, `${flag}: expected NAME=FILE, where FILE contains the secret`);
     if (!kind.isName(name))
@@ -126,7 +126,7 @@ async function readSecret({ flag, encode }: SecretKind, name: string, file: stri
   }
 }
 
-/** Whoever types it may take the time that it takes. */
+/** There is no timeout, because the user may be typing the secret. */
 async function readStandardInput(): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let size = 0;

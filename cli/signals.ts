@@ -1,13 +1,13 @@
 /**
- * Ctrl-C and friends. One key press can arrive more than once: the terminal tells the whole process group, and
- * npm and our launcher pass on what they were told. Signals within `SAME_PRESS_MS` are therefore one.
+ * Handles interrupt signals. One Ctrl-C can arrive several times, because the terminal signals the whole process group
+ * and npm and the launcher forward it too. Signals within `SAME_PRESS_MS` therefore count as one.
  */
 import { EXIT, type ExitCode } from './exit-codes.ts';
 import { note } from './output.ts';
 
 const SAME_PRESS_MS = 400;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-/** Whoever interrupts wants to be gone. */
+/** The time limit for finding the run's id after an interrupt. It is short, because the user wants to exit. */
 const LOOK_UP_MS = 2_000;
 
 const exitCodeOf = (signal: NodeJS.Signals): ExitCode =>
@@ -16,8 +16,8 @@ const exitCodeOf = (signal: NodeJS.Signals): ExitCode =>
 type OnSignal = (signal: NodeJS.Signals) => void;
 
 /**
- * Calls `first` at the first signal; the next ends the process at once, unless `hurry` says that there was something else
- * that it could end. Returns what takes the handlers away.
+ * Calls `first` on the first signal. The next one exits immediately, unless `hurry` returns true because it cut some
+ * other wait short. Returns a function that removes the handlers.
  */
 export function onInterrupt(
   first: OnSignal,
@@ -42,9 +42,8 @@ export function onInterrupt(
 }
 
 /**
- * Waits for what a run gives. An interrupt leaves the run as it is, and the person is told which it is and how to end
- * it.
- * @param findRun the id of the run, or null where it isn't known
+ * Waits for a run's result. On an interrupt the run continues, and the user is told its id and how to cancel it.
+ * @param findRun returns the run's id, or null if it is unknown
  */
 export async function untilInterrupted<T>(
   work: Promise<T>,

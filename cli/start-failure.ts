@@ -1,4 +1,4 @@
-/** Turns what stopped a node from starting into one clause and an exit code of its own. */
+/** Maps a node's startup failure to a one-line message and a specific exit code. */
 
 import type { NodeConfig } from '../node/config/config.ts';
 import { formatHostPort } from '../node/net/addresses.ts';
@@ -14,7 +14,7 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
   const find = (...codes: readonly string[]) => clues.find((clue) => codes.includes(clue.code));
   const explain = (exitCode: ExitCode, message: string) => new CliError(exitCode, message, { cause: error });
 
-  // What the rooms call it when they can't listen.
+  // These codes distinguish the REST and function URL listeners from the mesh listener.
   const urls = find('URL_LISTEN_FAILED') && config.functionUrls;
   const isRest = find('LISTEN_FAILED', 'URL_LISTEN_FAILED') !== undefined;
   const [flag, address] = isRest
@@ -38,7 +38,7 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
     const advice = `choose a local address with ${flag}`;
     return explain(EXIT.START_FAILED, `this machine has no address ${address}: ${advice}`);
   }
-  // What of its path isn't there can't be made, as in /proc, or stands below a file.
+  // A component of the path cannot be created (as in /proc) or lies below a regular file.
   const absent = find('ENOENT', 'ENOTDIR')?.path ?? null;
   if (absent !== null && `${config.dataDir}/`.startsWith(`${absent}/`)) {
     const advice = 'choose another with --data-dir';
@@ -54,12 +54,12 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
   return explain(EXIT.NO_PERMISSION, `no permission for ${permission.path ?? config.dataDir}: ${advice}`);
 }
 
-/** The error, its causes, and the errors that it gathers. */
+/** Yields the codes of an error, of its causes and of the parts of an AggregateError. */
 function* gather(error: unknown, depth = 0): Generator<Clue> {
   if (!(error instanceof Error) || depth > 8) return;
   const { code, path, message } = error as NodeJS.ErrnoException;
   yield { code: code ?? '', path: path ?? null };
-  // Some libraries keep only the text of the system's error.
+  // Some libraries keep only the message of a system error.
   const named = /\b(E[A-Z]{4,}|LEVEL_LOCKED)\b/.exec(message)?.[1];
   if (named !== undefined) yield { code: named, path: null };
   if (/permission denied|read-only file system/i.test(message)) yield { code: 'EACCES', path: null };

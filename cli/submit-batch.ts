@@ -7,7 +7,7 @@ import type {
   Submission,
 } from '../client/index.ts';
 
-/** As JSON, with the parameters as they were written: programs get them so. */
+/** Serializes the request, embedding the parameters verbatim so that the program receives them as written. */
 export function writeSubmission(
   submission: Submission | ArrayRequest | RunRequest | BenchmarkRequest | ScheduleRequest,
   parameters: string | undefined,

@@ -1,4 +1,4 @@
-/** Tables for people: columns side by side in at most `width` columns of the terminal. */
+/** Formats text tables that fit into a given terminal width. */
 import { DEFAULT_TENANT, tenantOf } from '../protocols/schema/tenant.ts';
 import { printable } from '../protocols/schema/text.ts';
 import { displayWidth } from './display-width.ts';
@@ -7,16 +7,16 @@ export interface Column<Row> {
   readonly title: string;
   readonly value: (row: Row) => string;
   readonly align?: 'left' | 'right';
-  /** What goes when there is no room; columns without it keep their width. */
+  /** Where to truncate the value if the table is too wide. A column without this keeps its full width. */
   readonly cut?: 'end' | 'middle';
-  /** Never cut to less than this. @default 8 */
+  /** The column is never truncated below this width. @default 8 */
   readonly minWidth?: number;
 }
 
 export const TABLE_WIDTH = 80;
 const GAP = '  ';
 
-/** Lines of the table, the titles first. */
+/** Returns the table's lines, starting with the header. */
 export function formatTable<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],
@@ -43,7 +43,7 @@ export function withTenantColumn<Row extends { readonly tenant?: string }>(
   return [...columns, { title: 'TENANT', value: tenantOf, cut: 'middle' }];
 }
 
-/** Takes columns from the widest that may be cut until the line fits, or none may be cut any more. */
+/** Narrows the widest truncatable column until the line fits or none can shrink further. */
 function fitWidths<Row>(
   columns: readonly Column<Row>[],
   natural: readonly number[],
@@ -91,7 +91,7 @@ export function formatPairs(pairs: readonly Pair[]): readonly string[] {
   );
 }
 
-/** Words that are longer than a line stay whole: ids and paths are there to be copied. */
+/** Wraps text at spaces. Long words are never split, so that ids and paths can be copied. */
 export function wrap(text: string, width: number = TABLE_WIDTH): readonly string[] {
   const lines: string[] = [];
   let line = '';
@@ -107,7 +107,7 @@ export function wrap(text: string, width: number = TABLE_WIDTH): readonly string
   return [...lines, line];
 }
 
-/** Cuts text to `width` columns: names lose their end, ids their middle (both ends tell ids apart). */
+/** Truncates text to `width` columns. Use `end` for names, and `middle` for ids, whose ends distinguish them. */
 export function truncate(text: string, width: number, where: 'end' | 'middle'): string {
   if (displayWidth(text) <= width) return text;
   if (width <= 1) return width === 1 ? '…' : '';
@@ -118,7 +118,7 @@ export function truncate(text: string, width: number, where: 'end' | 'middle'): 
   return [...fit(segments, width - 1 - after), '…', ...tail].join('');
 }
 
-/** As many of the first as fit in `width` columns. */
+/** Returns the leading segments that fit into `width` columns. */
 function fit(segments: readonly string[], width: number): readonly string[] {
   let left = width;
   const tooMany = segments.findIndex((segment) => {

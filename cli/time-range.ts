@@ -31,7 +31,7 @@ function timeOf(flag: string, text: string, nowMs: number): string {
   return new Date(atMs).toISOString();
 }
 
-/** As REST takes it. */
+/** Converts the flags to REST query parameters. */
 export function rangeOf({ since, until }: RangeFlags, nowMs = Date.now()): RangeFlags {
   const range = {
     ...(since !== undefined && { since: timeOf('--since', since, nowMs) }),

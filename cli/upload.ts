@@ -26,7 +26,7 @@ export async function uploadFile(client: ApiClient, path: string): Promise<Uploa
 const ELECTION_MS = 15_000;
 const PAUSE_MS = 1_000;
 
-/** A node can't hand an upload on to the next master as it does with other requests: it no longer has the file. */
+/** Retries an upload during an election. A node cannot resend it to the next master, because it does not buffer it. */
 export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
   const endMs = performance.now() + ELECTION_MS;
   for (;;) {
@@ -40,12 +40,12 @@ export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The blob of a file says only that it can't be read, and not why. */
+/** Checks the file first, because a file-backed Blob does not report why it cannot be read. */
 export async function checkReadable(file: string): Promise<void> {
   const refuse = (cause: unknown): never => {
     throw CliError.because(EXIT.USAGE, 'cannot read the file', cause);
   };
-  // Before it is opened: a FIFO would wait for somebody who writes.
+  // Check the type before opening, because opening a FIFO blocks until it has a writer.
   if (!(await stat(file).catch(refuse)).isFile())
     throw new CliError(EXIT.USAGE, `${file} is not a file: give the path of one regular file`);
   await access(file, constants.R_OK).catch(refuse);

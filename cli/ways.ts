@@ -1,4 +1,4 @@
-/** Draws last-level caches: one cell a way, the highest first as in the kernel's `bit_usage`. */
+/** Draws last-level caches with one cell per way, the highest first as in the kernel's `bit_usage`. */
 import type { Domain, Worker } from '../client/index.ts';
 import { hasWay, wayOwners } from '../node/present/way-owners.ts';
 import type { Hold } from '../protocols/schema/capacity.ts';
@@ -10,10 +10,10 @@ import { TABLE_WIDTH, truncate } from './table.ts';
 export type DrawnNode = Pick<Worker, 'name' | 'alive' | 'enforcement' | 'llc' | 'instances'>;
 type DrawnRun = Domain['runs'][number];
 
-/** A node that is down lends nothing: what was last heard of its ways is no news any more. */
+/** A node that is down shows no domains, because its last report is outdated. */
 const domainsOf = ({ alive, llc }: DrawnNode): readonly Domain[] => (alive ? llc : []);
 
-/** Without those that mean something else. Capital: held; small: counted only. */
+/** Letters for runs, without those in the legend. Upper case means enforced, and lower case only accounted. */
 const LETTERS = 'ABCDEFGHIJKLMNOPQTUVWXYZ';
 const FREE = '·';
 const RESERVE = 'R';
@@ -30,10 +30,10 @@ const MEANINGS: readonly (readonly [string, string])[] = [
   [FREE, 'free'],
 ];
 
-/** ANSI colours that are readable on dark and light ground. */
+/** ANSI colours that are readable on dark and light backgrounds. */
 const COLOURS = [36, 33, 35, 32, 34, 31, 96, 95];
 
-/** A way of a drawing; `run` where it is one run's. */
+/** One way in a drawing. `run` is set if the way belongs to a single run. */
 interface Cell {
   readonly glyph: string;
   readonly run?: number;
@@ -41,11 +41,11 @@ interface Cell {
 
 interface Style {
   readonly colour: boolean;
-  /** Columns, colours aside. @default TABLE_WIDTH */
+  /** The width in columns, not counting colour codes. @default TABLE_WIDTH */
   readonly width?: number;
 }
 
-/** Lines that fit, the legend last. */
+/** Returns lines that fit the width, with the legend last. */
 export function drawWays(
   nodes: readonly DrawnNode[],
   { colour, width = TABLE_WIDTH }: Style,
@@ -91,7 +91,7 @@ function drawDomain(
   return lines;
 }
 
-/** One cache in a line, the highest way first. Runs get their letters by `numbers`, which it goes on with. */
+/** Draws one cache on one line, the highest way first. `numbers` assigns letters to runs and is updated. */
 export const drawBar = (domain: Domain, numbers: Map<string, number>, colour: boolean): string =>
   cellsOf(domain, numbers)
     .reverse()
@@ -102,7 +102,7 @@ export const letterOf = (number: number): string => LETTERS[number % LETTERS.len
 
 const GLYPHS = { free: FREE, reserve: RESERVE, pool: POOL, foreign: FOREIGN } as const;
 
-/** Way 0 first. */
+/** Returns the cells starting with way 0. */
 function cellsOf(domain: Domain, numbers: Map<string, number>): Cell[] {
   for (const { run_id: runId, hold } of domain.runs)
     if (hold !== 'pool' && !numbers.has(runId)) numbers.set(runId, numbers.size);
@@ -158,7 +158,7 @@ function countBits(mask: number): number {
   return Array.from({ length: 32 }, (_, way) => way).filter((way) => hasWay(mask, way)).length;
 }
 
-/** Who draws partitions that nothing holds. */
+/** Lists the nodes whose partitions are not enforced. */
 function unheld(nodes: readonly DrawnNode[], width: number): readonly string[] {
   const reasons = [
     ['emulated', 'emulated, so ways are not enforced'],

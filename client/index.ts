@@ -1,10 +1,10 @@
 /**
- * A client of the REST API, for browsers and for programs in Node, typed by the OpenAPI document:
+ * A REST API client for browsers and Node, typed by the OpenAPI document:
  *
  *     const fsched = createFschedClient({ url: 'http://127.0.0.1:8200', token });
  *     const { data, error } = await fsched.POST('/submit', { body: { function_name: 'squares' } });
  *
- * `error` is a refusal, with its `code` (`docs/errors.md`); where no node answers, the call throws what `fetch` throws.
+ * `error` is an error response with a `code` (see `docs/errors.md`). Network errors are thrown, as by `fetch`.
  */
 import createClient, { type Client } from 'openapi-fetch';
 import type { Paths } from './api.ts';
@@ -13,17 +13,17 @@ export type * from './api.ts';
 export { arrayResults, waitForArray } from './arrays.ts';
 
 export interface FschedClientOptions {
-  /** Of any node, such as http://127.0.0.1:8200; in a browser '' is the node that served the page. */
+  /** The URL of any node, such as http://127.0.0.1:8200. In a browser, '' means the node that served the page. */
   readonly url: string;
-  /** An API token; who asks on the machine of the node may need none. */
+  /** An API token. A trusted user on the node's own machine may not need one. */
   readonly token?: string | undefined;
-  /** For whom it speaks, where the token is of no tenant. */
+  /** The tenant to act as. It needs a token that is not restricted to another tenant. */
   readonly tenant?: string | undefined;
-  /** In place of the one that is there. */
+  /** Replaces the global `fetch`. */
   readonly fetch?: ((request: Request) => Promise<Response>) | undefined;
 }
 
-/** An answer is JSON unless `parseAs` says otherwise. */
+/** Responses are parsed as JSON unless `parseAs` says otherwise. */
 export type FschedClient = Client<Paths, 'application/json'>;
 
 export function createFschedClient({ url, token, tenant, fetch }: FschedClientOptions): FschedClient {
@@ -45,7 +45,7 @@ export function createFschedClient({ url, token, tenant, fetch }: FschedClientOp
   return client;
 }
 
-/** A file is sent as it is. A body with a file goes as a form, whose fields are text, and every other one as JSON. */
+/** Sends a Blob unchanged, a body that contains a Blob as a multipart form, and anything else as JSON. */
 function serialize(body: unknown): string | FormData | Blob {
   if (body instanceof Blob) return body;
   const fields = Object.entries((body ?? {}) as Readonly<Record<string, unknown>>);

@@ -16,7 +16,7 @@ const IDENTIFIER = /^0\d|^\+|_/;
 
 type ColumnType = 'size' | 'number' | 'boolean' | 'text';
 
-/** @param evidence what says that this is CSV */
+/** @param evidence why the file is taken to be CSV */
 export function parseCsvBatch(text: string, evidence: 'option' | 'name' | 'content'): Outcome<Batch, string> {
   const table = readTable(text, evidence === 'option');
   if (!table.ok) return table;

@@ -27,7 +27,7 @@ export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, 
   const below = widerTableBelow(lines);
   if (below === null) return plain;
   const { headerLine, columns, rows } = below.table;
-  // One column of values with unquoted commas looks alike, but has none of these signs.
+  // A single column of values with unquoted commas looks similar, but has none of these signs.
   const isSetApart = /^$|[,;\t|]$/.test(lines[headerLine - 2] ?? '');
   const hasNumbers = columns.some((_, at) => rows.every(({ cells }) => looksNumeric(cells[at] ?? '')));
   if (below.titleWidth === 1 && (isSetApart || hasNumbers)) return succeed(below.table);

@@ -130,7 +130,7 @@ function toSizes(numbers: readonly BatchItem[], format: BatchFormat): Outcome<Ba
   return succeed({ items, notes: [`read as input sizes (${verbatim(format)})`] });
 }
 
-/** Only a note: the function may take its size from that field. */
+/** Returns a note instead of an error, because the function may really take its size from that field. */
 function misspelledSize(items: readonly BatchItem[]): readonly string[] {
   for (const { line, parameters } of items) {
     const [, key] = /"(input[ _-]?size)"\s*:/i.exec(parameters) ?? [];

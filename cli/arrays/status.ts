@@ -5,10 +5,10 @@ import { onlyOne } from '../lookup.ts';
 import { drawProgress } from '../output.ts';
 import { hasExitCode, type Session } from './session.ts';
 
-/** Far below the timeout of a proxy, and short enough to show progress. */
+/** Well below a proxy's timeout, and short enough to show progress. */
 const POLL_SECONDS = 2;
 
-/** By its id, or by a prefix of the id of a recent array. */
+/** Finds an array by its id, or a recent one by an id prefix. */
 export async function findArray(session: Session, wanted: string): Promise<ArrayStatus> {
   if (wanted === '') throw new CliError(EXIT.USAGE, 'the array id is empty');
   try {

@@ -109,7 +109,7 @@ async function upload(
         .delete('/arrays/{array_id}', { path: { array_id: array.array_id } })
         .catch(() => null);
     const message = `${error.message.replace(/^item (\d+)/, (_, index) => label(Number(index)))}; nothing was submitted`;
-    // A refused run has always ended a batch with status 1, and a refused request with the status of the refusal.
+    // For compatibility, a refused run exits with status 1, and a refused request with the refusal's own status.
     const isAboutRun = error.message.startsWith('item ') || error.exitCode === EXIT.NOT_FOUND;
     throw isAboutRun ? new CliError(EXIT.FAILED, message) : Object.assign(error, { message });
   }

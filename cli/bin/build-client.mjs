@@ -1,4 +1,4 @@
-/** Bundles the client of the API (`client/`) for browsers and Node alike, with its types. */
+/** Bundles the API client (`client/`) and its type declarations for browsers and Node. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -8,14 +8,14 @@ import { build } from 'esbuild';
 
 const tsc = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc');
 
-/** As anybody's program may be compiled, and not by the settings of this tree. */
+/** Generic compiler settings, as a consumer of the client might use, instead of this repository's. */
 const SETTINGS =
   '--ignoreConfig --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,dom,dom.iterable --types'.split(
     ' ',
   );
 
 /**
- * Each file with its path in `folder`.
+ * Returns the built files with their paths in `folder`.
  *
  * @param {string} source
  * @param {string} folder

@@ -1,10 +1,10 @@
-/** Bundles the dashboard (`node/ui/`) for browsers: a page, and what it loads by names that have a hash. */
+/** Bundles the dashboard (`node/ui/`) for browsers: one page, and assets with content hashes in their names. */
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 
 /**
- * Each file with its path in `folder`, `index.html` last: it names the others.
+ * Returns the built files with their paths in `folder`. `index.html` is last, because it refers to the others.
  *
  * @param {string} source
  * @param {string} folder

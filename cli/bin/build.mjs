@@ -47,8 +47,8 @@ const banner = [
 ].join('');
 
 /**
- * An `import` of `node:http` reads all that the module exports, and so loads the WebSocket of Node's `fetch`: 50 ms on
- * a slow machine, in a program that asks for neither. Asked for like this it stays away.
+ * Importing `node:http` evaluates all of its exports, which loads the WebSocket client of Node's `fetch` (50 ms on a
+ * slow machine). `process.getBuiltinModule` avoids that.
  */
 const withoutFetch = {
   name: 'without-fetch',
@@ -60,23 +60,23 @@ const withoutFetch = {
         : undefined,
     );
     onLoad({ filter: /./, namespace: 'without-fetch' }, () => ({ contents: `module.exports = ${builtin};` }));
-    // `import()` of what was bundled from CommonJS tells no names.
+    // A dynamic `import()` of a bundled CommonJS module has no named exports, so list them here.
     onLoad({ filter: /./, namespace: 'without-fetch-later' }, () => ({
       contents: `export const { Agent, request } = ${builtin};`,
     }));
   },
 };
 
-/** What packages do with each message of the mesh for nothing. Where another version of them differs, the build fails. */
+/** Patches that remove needless per-message work from mesh libraries. The build fails if one no longer applies. */
 const CORRECTIONS = [
   {
-    // Asked for the length of what isn't there it makes an error, and that a stack trace.
+    // Reading a length from an empty buffer throws an error, which captures a stack trace.
     file: /utils\/dist\/src\/length-prefixed-decoder\.js$/,
     old: 'while (true) {',
     new: 'while (this.buffer.byteLength > 0) {',
   },
   {
-    // It answers each message by one that opens the window again, however far open it is.
+    // Yamux sends a window update for every message. Send one only when half of the window is used.
     file: /libp2p-yamux\/dist\/src\/stream\.js$/,
     old: 'this.recvWindowCapacity >= this.recvWindow && flags === 0',
     new: 'this.recvWindowCapacity > this.recvWindow / 2 && flags === 0',
@@ -110,7 +110,7 @@ const result = await build({
   format: 'esm',
   platform: 'node',
   target: 'node24',
-  // `import` first: the ES builds of packages shake better than their CommonJS twins.
+  // Prefer the ES module builds of packages, because they tree-shake better than CommonJS.
   mainFields: ['module', 'main'],
   conditions: ['node', 'import'],
   minifyWhitespace: true,
@@ -127,14 +127,14 @@ const result = await build({
 for (const { file } of uncorrected)
   throw new Error(`no package contains ${file} any more: check whether its patch is still needed`);
 
-// What the program reads at run time lies beside the bundle: the model and the curves that it goes on learning from.
+// Data that is read at run time, copied beside the bundle: the model and the curves for further training.
 const SHIPPED = ['model.weights', 'curves.csv', 'curves.json'];
 const shipped = SHIPPED.map((name) => ({
   path: join(dist, 'data', name),
   contents: readFileSync(join(root, 'predictor/data', name)),
 }));
 
-// Which of them it takes depends on the CPU.
+// TensorFlow chooses among these WebAssembly builds at run time, depending on the CPU.
 const tensorflow = join(root, 'node_modules/@tensorflow/tfjs-backend-wasm/dist');
 const wasm = readdirSync(tensorflow)
   .filter((name) => name.endsWith('.wasm'))
@@ -149,19 +149,20 @@ const pages = [...manual].map(([name, contents]) => ({ path: join(dist, 'man', n
 const ui = await buildUi(join(root, 'node/ui'), join(dist, 'ui'));
 const client = await buildClient(join(root, 'client'), join(dist, 'client'));
 
-// The launcher of programs: for each kind of machine that a compiler is here for, and its sources for the others.
+// The native launcher is compiled for each architecture that has a compiler here. Others get its sources.
 const launcher = join(root, 'node/launcher');
 const sources = [...SOURCES, ...HEADERS].map((name) => ({
   path: join(dist, 'launcher', name),
   contents: readFileSync(join(launcher, name)),
 }));
-// Valgrind's tool, which is made where it is used, of the valgrind that is there. Where no compiler is, this one is tried.
+// The source of the Valgrind tool, which each node compiles against its own Valgrind. A node without a compiler tries
+// the prebuilt tool.
 const onepass = {
   path: join(dist, 'onepass/onepass.c'),
   contents: readFileSync(join(root, 'predictor/onepass/onepass.c')),
 };
 
-// Each file appears whole, and old chunks go last: a daemon that starts meanwhile sees one build or the other.
+// Files are replaced atomically and old chunks are removed last, so a starting daemon sees a complete build.
 for (const folder of ['client', 'data', 'launcher', 'man', 'onepass', 'tensorflow', 'ui'])
   mkdirSync(join(dist, folder), { recursive: true });
 const launchers = [];
@@ -181,7 +182,7 @@ const found = (process.env.PATH ?? '').split(delimiter).map((folder) => join(fol
 const cache = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
 for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
   const isOurs = architecture === process.arch;
-  // One for other machines can't be installed beside ours: `get-valgrind.sh` brings it there.
+  // Valgrind for another architecture cannot be installed, so `get-valgrind.sh` unpacks it into the cache.
   const valgrind = isOurs
     ? found.find(existsSync)
     : join(cache, `fsched/valgrind-${architecture}/usr/bin/valgrind`);

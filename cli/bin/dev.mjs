@@ -16,10 +16,10 @@ import { bundle, findCarriedNode, launch, packageRoot } from './launch.mjs';
 const say = (sentence) => process.stderr.write(`fsched: ${sentence}\n`);
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 
-/** Runs one step; its chatter goes to standard error, because standard output belongs to the command. */
+/** Runs one step. Its output goes to standard error, because standard output belongs to the command. */
 function step(what, file, args, mayFail = false) {
   say(what);
-  // A Ctrl-C ends the step by itself and then us: without listeners of our own nothing is left behind.
+  // Ctrl-C reaches both the step and this process, so no signal handler is needed to clean up.
   const { status, signal, error } = spawnSync(file, args, { cwd: packageRoot, stdio: ['ignore', 2, 2] });
   if (status === 0) return;
   if (mayFail && signal === null) return say('continuing without it.');
@@ -29,7 +29,7 @@ function step(what, file, args, mayFail = false) {
   process.exit(1);
 }
 
-/** One at a time: three terminals may well start three nodes of a fresh clone at once. Kept until `release`. */
+/** Takes the build lock, because several nodes may be started from a fresh clone at the same time. */
 function lock() {
   const path = join(packageRoot, 'dist', 'dev-lock.tmp');
   mkdirSync(dirname(path), { recursive: true });
@@ -48,21 +48,21 @@ function lock() {
   }
 }
 
-/** Whether the process that took the lock still lives; one that was killed left it behind. */
+/** Whether the lock's owner is still alive. A killed process leaves its lock file behind. */
 function isHeld(path) {
   try {
     const pid = Number(readFileSync(path, 'utf8'));
-    // Empty: taken, and its number not written yet.
+    // An empty file means that the owner has not written its pid yet.
     return pid === 0 || process.kill(pid, 0);
   } catch (error) {
     return error.code === 'EPERM';
   }
 }
 
-/** There while packages are built, which npm doesn't note. */
+/** This marker exists while install scripts run, because npm does not record whether they finished. */
 const unfinished = join(packageRoot, 'node_modules', '.unfinished');
 
-/** What differs between the lock file and what npm last installed; null when nothing does. */
+/** Why an install is needed, or null if the installed packages match the lock file. */
 function missingInstall() {
   const installedPath = join(packageRoot, 'node_modules', '.package-lock.json');
   if (!existsSync(installedPath)) return 'nothing is installed yet';
@@ -84,7 +84,7 @@ function missingInstall() {
 function install() {
   const reason = missingInstall();
   if (reason === null) return;
-  // Under `npm start` these two name the npm that runs us and its Node, whatever PATH says.
+  // Under `npm start`, these variables locate the calling npm and its Node, regardless of PATH.
   const { npm_execpath: npm, npm_node_execpath: node } = process.env;
   const hasBoth = npm !== undefined && node !== undefined && existsSync(npm) && existsSync(node);
   const run = (what, args, mayFail = false) => {
@@ -92,8 +92,8 @@ function install() {
     if (hasBoth) step(what, node, [npm, ...quiet], mayFail);
     else step(what, 'npm', quiet, mayFail);
   };
-  // A script of a package runs with all rights of who installs it: none does but those that were looked at. Newer
-  // versions of npm read the same list, older ones run every script.
+  // Install scripts run with the user's privileges, so run only those in `allowScripts`. Newer versions of npm honour
+  // that list themselves, but older ones run every script.
   const { allowScripts, optionalDependencies } = readJson(join(packageRoot, 'package.json'));
   const allowed = Object.keys(allowScripts).filter((name) => allowScripts[name]);
   const isOptional = (name) => name in optionalDependencies;

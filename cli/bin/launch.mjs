@@ -1,6 +1,6 @@
 /**
- * Starts the bundle with a Node that is new enough. Parsed by whatever Node the machine has, so it keeps to
- * what Node 12.20 understands: no optional chaining, no `??`, no top-level await.
+ * Starts the bundle with a Node that is new enough. Any installed Node may parse this file, so it uses only the syntax
+ * of Node 12.20: no optional chaining, `??` or top-level await.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -8,21 +8,21 @@ import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** The oldest major version of Node that runs the bundle; the npm package `node` of the same major is a dependency. */
+/** The oldest major version of Node that can run the bundle. The `node` npm dependency has the same major version. */
 const NEEDED_MAJOR = 24;
 
-/** What is said by signals is meant for the program: those that end it politely, and the one for its log. */
+/** Signals that are forwarded to the program: those for a graceful exit, and SIGUSR2, which toggles debug logs. */
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
 
 const here = dirname(fileURLToPath(import.meta.url));
 export const packageRoot = dirname(dirname(here));
 export const bundle = join(packageRoot, 'dist', 'fsched.js');
-/** Run only by the carried Node. */
+/** Only the packaged Node loads this file. */
 const withLauncher = join(here, 'with-launcher.mjs');
 
 const major = (version) => Number(String(version).split('.')[0]);
 
-/** A clone has it by the first name, an installed package by the second. */
+/** The names of the Node package: the first in a clone, the second in an installed package. */
 const CARRIED = ['node', `node-${process.platform}-${process.arch}`];
 
 /** Path of the Node that came with the package (nested or hoisted), or null. */
@@ -41,8 +41,8 @@ export function findCarriedNode(from) {
 }
 
 /**
- * For nodes: by default the C library keeps a heap for each thread, and what these keep free makes a node grow
- * under load. It reads this when a process begins.
+ * By default, glibc keeps a malloc arena per thread, whose free memory makes a node grow under load. The variable must
+ * be set before the process starts.
  */
 const lean = (environment) => Object.assign({ MALLOC_ARENA_MAX: '2' }, environment);
 
@@ -52,9 +52,9 @@ function complain(sentence) {
 }
 
 /**
- * Runs a command to its end as if it stood in this process's place: same terminal, signals passed on, and it
- * ends as the command ended. A Ctrl-C in a terminal reaches the command twice (the terminal tells the whole
- * process group, and so do we, because a `kill` would reach only us); `cli/signals.ts` counts the two as one.
+ * Runs a command as if by exec: it shares the terminal, receives forwarded signals and determines the exit status.
+ * Ctrl-C reaches it twice, from the terminal and from this process (which must forward signals for `kill` to work).
+ * `cli/signals.ts` counts the two as one.
  */
 export function standInFor(file, args, options) {
   const child = spawn(file, args, Object.assign({ stdio: 'inherit' }, options));
@@ -66,15 +66,13 @@ export function standInFor(file, args, options) {
     } else {
       for (const passed of PASSED_ON) process.removeAllListeners(passed);
       process.kill(process.pid, signal);
-      // A signal that this process cannot die of (SIGQUIT ignored, say) is told as a shell would.
+      // If the signal does not kill this process (it may be ignored), exit with the status that a shell would use.
       setTimeout(() => process.exit(128 + (constants.signals[signal] || 0)), 100);
     }
   });
 }
 
-/**
- * Runs the bundle with `args`: in this process when its Node is new enough, else with the one that the package carries.
- */
+/** Runs the bundle with `args`: in this process if its Node is new enough, otherwise with the packaged Node. */
 export function launch(args) {
   if (!existsSync(bundle)) {
     complain(`${bundle} is missing; in a clone run "npm run build", elsewhere install the package again.`);

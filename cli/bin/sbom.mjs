@@ -1,10 +1,10 @@
 /**
- * Writes the bill of materials of what is shipped, in CycloneDX (https://cyclonedx.org):
+ * Writes a CycloneDX (https://cyclonedx.org) bill of materials for the shipped packages:
  *
- *     node cli/bin/sbom.mjs [FILE]        sbom.cdx.json in the root of the clone by default
+ *     node cli/bin/sbom.mjs [FILE]        default: sbom.cdx.json in the root of the clone
  *
- * `npm sbom` makes it of the lock file. Its own `--omit=dev` also leaves out what a development package and the program
- * both need, so what is development only is taken out here.
+ * `npm sbom` generates it from the lock file. Its `--omit=dev` also drops packages that both the program and a
+ * development tool need, so development-only packages are filtered out here instead.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ const shipped = new Set(
     .map(([path, entry]) => `${entry.name || path.split('node_modules/').pop()}@${entry.version}`),
 );
 const bill = JSON.parse(stdout);
-// npm takes the name of the directory.
+// npm would use the directory's name.
 bill.metadata.component.name = name;
 bill.components = bill.components.filter((component) => shipped.has(idOf(component)));
 const kept = new Set([bill.metadata.component['bom-ref'], ...bill.components.map((each) => each['bom-ref'])]);
@@ -41,7 +41,7 @@ bill.dependencies = bill.dependencies
   .filter(({ ref }) => kept.has(ref))
   .map((each) => ({ ...each, dependsOn: each.dependsOn.filter((ref) => kept.has(ref)) }));
 
-/** As the package URL has it: an alias goes by what it stands for. */
+/** Takes the id from the package URL, so that an aliased package has its real name. */
 function idOf({ purl }) {
   return decodeURIComponent(purl.replace(/^pkg:npm\//, '').replace(/[?#].*$/, ''));
 }

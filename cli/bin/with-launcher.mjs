@@ -1,6 +1,4 @@
-/**
- * Loaded before a program that the launcher started: it can't pass `kill -9` on, so the program dies when it is gone.
- */
+/** Preloaded into the launcher's child. The launcher cannot forward SIGKILL, so the child exits when it is gone. */
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-// Waiting for that keeps nothing alive.
+// The IPC channel must not keep the process alive.
 process.channel?.unref();

@@ -44,6 +44,6 @@ async function showAudit(flags: AuditFlags): Promise<void> {
   );
 }
 
-/** How long ago, or a moment, which the node reads. */
+/** Converts an age to a timestamp. A timestamp is passed on for the node to validate. */
 const momentOf = (since: string): string =>
   /^\d{4}-/.test(since) ? since : new Date(Date.now() - durationMs('--since', since)).toISOString();

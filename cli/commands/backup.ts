@@ -76,7 +76,7 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
   }
 }
 
-/** What a cluster that is made of the backup won't have, or can't open. */
+/** Lists what a cluster restored from this backup would lack or could not decrypt. */
 export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSummary): readonly string[] => [
   ...(missingRuns
     ? [`missing   ${missingRuns} archived runs that no reachable node had: back up with all voters running`]
@@ -87,7 +87,7 @@ export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSu
     : []),
 ];
 
-/** Such as a device, which would be replaced. */
+/** Rejects a target that is not a regular file, such as a device, because it would be replaced. */
 async function checkTarget(file: string): Promise<void> {
   const found = await stat(file).catch(() => null);
   if (found !== null && !found.isFile())
@@ -108,7 +108,7 @@ function checkOutput({ json }: ApiFlags): void {
 
 async function toOutput(answer: IncomingMessage): Promise<void> {
   const { stdout } = process;
-  // Until all is written: whoever reads may go away.
+  // Assume failure until everything is written, because the reader may close the pipe.
   process.exitCode = EXIT.FAILED;
   async function* copied(): AsyncGenerator<Uint8Array> {
     for await (const piece of answer) {
@@ -126,7 +126,7 @@ async function toOutput(answer: IncomingMessage): Promise<void> {
   process.exitCode = EXIT.OK;
 }
 
-/** How Node tells that an answer ended too early. */
+/** Node's error codes for a truncated response. */
 const CUT_OFF: ReadonlySet<unknown> = new Set(['ECONNRESET', 'ERR_STREAM_PREMATURE_CLOSE']);
 
 function explain(cause: unknown): CliError {

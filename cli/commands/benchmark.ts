@@ -38,7 +38,7 @@ export const withExecuteOptions = (command: Command): Command =>
     )
     .option('--time-limit <time>', "time limit, such as 90s (default: the function's)");
 
-/** What the person said, else what the node made of the upload: its field, its extension or its `#!` line. */
+/** The `--command` flag, or else the task's command, which comes from its upload, extension or `#!` line. */
 function commandFor(task: Task, given: string | undefined): string {
   const command = given ?? task.command;
   if (command !== null) return command;
@@ -169,7 +169,7 @@ async function recommendationFor(client: ApiClient, taskId: string, inputSize: n
   }
 }
 
-/** Shows the curve as it grows. An interrupt hangs up, and a benchmark that nobody waits for is cancelled by its node. */
+/** Shows the curve as it is measured. An interrupt disconnects, which makes the node cancel the benchmark. */
 async function carryOut(
   client: ApiClient,
   inputSize: number | undefined,
@@ -201,7 +201,7 @@ async function carryOut(
   }
 }
 
-/** A benchmark makes one profile for its profiler, so the newest of the size is its. */
+/** Finds the profile that the benchmark just created: the newest one for this input size. */
 async function newestProfile(client: ApiClient, taskId: string, inputSize: number) {
   const { profiles } = await client.get('/tasks/{task_id}', { path: { task_id: taskId } });
   const ofSize = profiles.filter((profile) => profile.input_size === inputSize);

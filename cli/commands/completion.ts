@@ -18,7 +18,7 @@ To enable completion in new shells:
   fish  fsched completion fish > ~/.config/fish/completions/fsched.fish
 Names of functions, runs and nodes come from the node at $FSCHED_API or --api.`;
 
-/** Somebody waits with a finger on the key; who gives --timeout waits longer. */
+/** The default timeout is short, because the user is waiting at the prompt. --timeout overrides it. */
 const PATIENCE_MS = 700;
 const MOST_RUNS = 50;
 
@@ -41,7 +41,7 @@ export function registerCompletion(
       process.stdout.write(
         lines.map((line) => `${line.startsWith(':') ? line : line.slice(cut)}\n`).join(''),
       );
-      // An answer that comes too late is waited for by nobody.
+      // Exit without waiting for requests that have timed out.
       process.exit(EXIT.OK);
     });
 }
@@ -61,14 +61,14 @@ const PLACES: Readonly<Record<string, string>> = { file: ':files', dir: ':dirs' 
 
 const listTasks = async (client: ApiClient): Promise<readonly Suggestion[]> => {
   const tenant = await ownTenant(client);
-  // The header keeps other tenants from filling the page; sub-tenants are still listed.
+  // The header keeps other tenants from filling the page. Sub-tenants are still listed.
   const page = await client.get('/tasks', { headers: { 'fsched-tenant': tenant } });
   const tasks = page.tasks.filter((task) => tenantOf(task) === tenant);
-  // Versions of one function have one name.
+  // All versions of a function share one name.
   return [...new Set(tasks.map(({ name }) => name))].map((name) => ({ value: name, about: 'function' }));
 };
 
-/** By the name of a value, as it stands in the help. */
+/** Completion sources, keyed by the name of the argument in the help text. */
 const NAMES: Readonly<Record<string, (client: ApiClient) => Promise<readonly Suggestion[]>>> = {
   task: listTasks,
   function: listTasks,
@@ -85,17 +85,17 @@ const NAMES: Readonly<Record<string, (client: ApiClient) => Promise<readonly Sug
   },
 };
 
-/** Words that no shell would take apart, or take for a command. */
+/** Matches words that need no quoting in any shell. */
 const PLAIN = /^[\w.@%+:,/-]+$/;
 
-/** What the words so far say of the node that is asked. */
+/** Extracts the API options from the words typed so far. */
 function apiFlagsOf(words: readonly string[]): ApiFlags {
   const command = withApiOptions(new Command(), { patient: true }).exitOverride().helpOption(false);
   command.allowUnknownOption().allowExcessArguments().parse(words.slice(0, -1), { from: 'user' });
   return command.opts<ApiFlags>();
 }
 
-/** None where no node answers, or none in time: a shell that completes says nothing of it. */
+/** Returns no suggestions on an error or timeout, because completion must not print errors. */
 async function namesOf(value: string, words: readonly string[]): Promise<readonly Suggestion[]> {
   const list = NAMES[value];
   if (list === undefined) return [];

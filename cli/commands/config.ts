@@ -14,7 +14,7 @@ On SIGHUP a running node reloads its file and applies these options:
 ${inLines(LIVE_OPTIONS)}
 Other changes take effect after a restart.`;
 
-/** Words of a list, as the help has room for them. */
+/** Wraps a list of words to the width of the help text. */
 function inLines(words: readonly string[]): string {
   const lines = [''];
   for (const word of words) {
@@ -44,7 +44,7 @@ async function check({ config, json }: Flags, environment: Environment): Promise
   const flags = config === undefined ? {} : { config };
   const sources = { flags, environment, workingDirectory: process.cwd(), host: readHost() };
   const { faults, warnings } = await examineConfig(sources);
-  // No node stops at these, so they don't count.
+  // Unknown variables do not stop a node, so they are not errors here either.
   for (const { variable, meant } of unknownVariables(environment))
     note(`unknown option ${variable}; did you mean ${meant}?`);
   for (const warning of warnings) note(`warning: ${warning}`);

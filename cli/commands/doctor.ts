@@ -34,7 +34,7 @@ async function examineMachine({ json, ...flags }: Flags, environment: Environmen
   process.exitCode = ok ? EXIT.OK : EXIT.FAILED;
 }
 
-/** One line each, whole: a path or a sentence that is cut helps nobody. */
+/** One line per finding. Lines are not truncated, because they contain paths and instructions. */
 function describe(findings: readonly Finding[]): readonly string[] {
   const width = Math.max(...findings.map(({ what }) => what.length));
   return findings.map(({ what, state, message }) => `${what.padEnd(width)}  ${state.padEnd(7)}  ${message}`);

@@ -38,7 +38,7 @@ async function undrain(wanted: string, flags: ApiFlags): Promise<void> {
 }
 
 async function drain(wanted: string, flags: ApiFlags): Promise<void> {
-  // Its --timeout is for all of it, not for each answer.
+  // Here --timeout limits the whole drain, not each request.
   const client = makeClient({ ...flags, timeout: QUERY_TIMEOUT });
   const before = await client.get('/cluster');
   const { id, name } = pickMember(before.members, wanted);
@@ -60,7 +60,7 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   show(flags, member, () => [`${name} is drained: ${verdictOn(after, id)}`]);
 }
 
-/** Why it isn't drained yet, as what is said of it; null: it is. */
+/** A phrase that says why the member is not drained yet, or null if it is. */
 export function obstacleTo({ members, master, voters }: Cluster, id: string): string | null {
   const member = members.find((each) => each.id === id);
   if (member === undefined) return null;
@@ -71,7 +71,7 @@ export function obstacleTo({ members, master, voters }: Cluster, id: string): st
   return master === id && hasHeir ? 'is still transferring leadership' : null;
 }
 
-/** Whether the cluster can do without it. */
+/** Says whether the cluster keeps its quorum without this member. */
 export function verdictOn({ members, voters }: Cluster, id: string): string {
   const others = members.filter((each) => each.alive && each.id !== id && voters.includes(each.id)).length;
   const needed = Math.floor(voters.length / 2) + 1;
@@ -80,7 +80,7 @@ export function verdictOn({ members, voters }: Cluster, id: string): string {
     : `stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`;
 }
 
-/** The cluster as soon as `isDone`, or as it is after `limitMs`. Moments without a master are waited out. */
+/** Polls the cluster until `isDone` or `limitMs`, and returns its state. It keeps polling during elections. */
 export async function pollCluster(
   client: ApiClient,
   limitMs: number,

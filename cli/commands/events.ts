@@ -57,7 +57,7 @@ type RunEvent = Extract<Event, { run_id: string }>;
 const runOf = ({ purpose, run_id: id, function_name: name }: RunEvent): string =>
   `${purpose === 'benchmark' ? 'measurement' : purpose} ${id} of ${name}`;
 
-/** One that nobody knows any more is told by the end of its id. */
+/** A node without a known name is shown by the end of its id. */
 const nodeOf = ({
   node,
   node_name: name,
@@ -116,7 +116,7 @@ function describe(event: Event): string {
     case 'events-ended':
       return event.reason;
     default:
-      // Of a newer node.
+      // An event type from a newer release.
       return (event as Event).type;
   }
 }

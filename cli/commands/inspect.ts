@@ -48,7 +48,7 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   const parsed = await parseTarget(target);
   if (!parsed.ok) throw new CliError(EXIT.USAGE, `TARGET: ${parsed.error}`);
   const credential = await credentialOf(flags);
-  // Libp2p is heavy, so only what needs it loads it.
+  // libp2p is slow to load, so it is imported on demand.
   const { inspectPeer } = await import('../../node/mesh/strangers.ts');
   const answer = await inspectPeer(target, credential);
   if (!answer.ok) {
@@ -76,7 +76,7 @@ async function withBackends(view: unknown): Promise<unknown> {
   };
 }
 
-/** The key of a node of this machine needs no token, and doesn't expire; a join token does from elsewhere. */
+/** Uses a local node's peer key, which does not expire, if there is one. Otherwise a join token is needed. */
 async function credentialOf({ tokenFile, dataDir }: InspectFlags): Promise<Credential> {
   if (tokenFile === undefined) {
     const { loadCredential } = await import('../../node/mesh/key-file.ts');
@@ -91,7 +91,7 @@ async function credentialOf({ tokenFile, dataDir }: InspectFlags): Promise<Crede
   );
 }
 
-/** Any value as indented lines: what a node says of itself may grow without this program knowing. */
+/** Formats any value as indented lines, so that fields from newer nodes are shown too. */
 function describeView(value: unknown, indent = ''): readonly string[] {
   if (typeof value !== 'object' || value === null) return [indent + printable(String(value))];
   const entries = Object.entries(value);

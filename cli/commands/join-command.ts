@@ -62,18 +62,18 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
   note(`the token admits ${nodes} until ${until}; revoke it with "fsched token revoke ${id}"`);
 }
 
-/** More of them would make the line longer, and no safer. */
+/** More addresses would lengthen the command without making it more reliable. */
 const MOST_MEMBERS = 3;
 
 const isHere = (target: string): boolean => isLoopback(target.replace(/:\d+$/, ''));
 
-/** HOST:PORT of members that are up, the master first: of each the best address that it alone has. */
+/** Returns HOST:PORT of live members, the master first, preferring for each an address that no other has. */
 function addressesOf(members: readonly Worker[]): readonly string[] {
   const up = members
     .filter(({ alive }) => alive)
     .toSorted((left, right) => Number(right.role === 'master') - Number(left.role === 'master'));
   const all = up.flatMap(({ addresses }) => addresses);
-  // Bridges of containers have the same address on each machine.
+  // Container bridges have the same address on every machine.
   const isShared = (address: string) => all.filter((each) => each === address).length > 1;
   const best = up.flatMap(
     ({ addresses }) => addresses.find((address) => !isShared(address)) ?? addresses[0] ?? [],
@@ -84,7 +84,7 @@ function addressesOf(members: readonly Worker[]): readonly string[] {
     .map((address) => formatHostPort({ host: hostOf(address), port: portOf(address) }));
 }
 
-/** `printf` is the shell's own, so the token is in no list of processes. */
+/** `printf` is a shell builtin, so the token does not appear in the process list. */
 function commandOf(token: string, through: readonly string[]): string {
   const [first = ''] = through;
   const wildcard = first.startsWith('[') ? '[::]' : '0.0.0.0';
@@ -95,6 +95,6 @@ function commandOf(token: string, through: readonly string[]): string {
   return `(umask 077 && printf '%s\\n' ${quote(token)} > join-token) && fsched start ${start.map(quote).join(' ')}`;
 }
 
-/** For any POSIX shell. */
+/** Quotes a word for a POSIX shell. */
 const quote = (word: string): string =>
   /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;

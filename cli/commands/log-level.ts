@@ -34,7 +34,7 @@ async function changeLogLevel(wanted: string, nodes: readonly string[], flags: A
     try {
       changed.push(await client.put('/cluster/workers/{id}/log-level', { path: { id }, body: { level } }));
     } catch (error) {
-      // The others are told all the same.
+      // Continue with the other members, and throw the last error at the end.
       if (failure !== null) note(messageOf(failure));
       failure = error;
     }

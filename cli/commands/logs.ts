@@ -73,10 +73,7 @@ async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
   if (run.finished_at !== null) process.exitCode = exitCodeOfRun(run.state);
 }
 
-/**
- * The node that carries the output may die while the run goes on: then it is asked for again, and what was
- * printed already is skipped.
- */
+/** If the node that serves the output dies while the run continues, this reconnects and skips what it has printed. */
 export async function copyOutput(
   client: ApiClient,
   id: string,

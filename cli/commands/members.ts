@@ -39,7 +39,7 @@ async function listMembers(flags: ApiFlags): Promise<void> {
   show(flags, cluster, ({ members }) => formatTable(members, COLUMNS));
 }
 
-/** A transfer that comes to nothing is over after an election timeout, and a master is elected within a few. */
+/** A failed transfer ends after one election timeout, and a new election takes at most a few more. */
 const TRANSFER_MS = 10_000;
 
 async function transfer(wanted: string | undefined, flags: ApiFlags): Promise<void> {

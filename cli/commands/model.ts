@@ -44,7 +44,7 @@ async function explain(wanted: string, size: string, flags: ExplainFlags): Promi
   const path = '/predictor/explain';
   if (flags.svg !== undefined) {
     await save(flags.svg, await client.text(path, { query: { ...query, format: 'svg' } }));
-    // Else the words would stand in the picture.
+    // The SVG went to standard output, so do not append text to it.
     if (flags.svg === '-') return;
   }
   show(flags, await client.get(path, { query }), describeExplanation);

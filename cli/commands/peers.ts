@@ -18,7 +18,7 @@ const COLUMNS: readonly Column<Worker>[] = [
   { title: 'STATE', value: (member) => (member.alive ? 'up' : 'down') },
   {
     title: 'SEEN',
-    // Its connection may just have broken: a node that is down isn't heard now.
+    // A node that is down is shown as seen at least 1 s ago, even if its connection broke just now.
     value: ({ alive, last_heard_seconds: seconds }) =>
       seconds === null ? 'never' : formatAge(Math.max(alive ? 0 : 1000, seconds * 1000)),
   },

@@ -44,7 +44,7 @@ export function registerRun(program: Command): void {
     .action(run);
 }
 
-/** The run of this request has no name before its answer: it is known if no other is like it. */
+/** Finds the run of a request that has not returned yet. Returns null unless exactly one run matches. */
 async function onlyRunOf(client: ApiClient, body: RunRequest): Promise<string | null> {
   const alike = (await listRuns(client, body.task_id)).filter(
     (run) => run.purpose === 'run' && run.input_size === body.input_size && run.finished_at === null,
@@ -52,7 +52,7 @@ async function onlyRunOf(client: ApiClient, body: RunRequest): Promise<string | 
   return alike.length === 1 ? (alike[0]?.run_id ?? null) : null;
 }
 
-/** One that is over so soon takes one request; others are followed. */
+/** A run that finishes within a second takes one request. Longer runs are followed. */
 const PREFER = 'respond-async, wait=1';
 
 interface RunFlags extends ExecuteFlags, DeliveryFlags, SecretFlags {
@@ -84,7 +84,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
   );
   const isFollowed = 'run_id' in first;
   if (isFollowed) await followRun(first.run_id, flags);
-  // By the same key it is told as if it had been waited for.
+  // Repeating the request with the same key returns the finished run's result.
   const answer = isFollowed ? await ask().catch((cause) => failWithRun(first.run_id, cause)) : first;
   show(flags, answer, () => []);
   if (!('result' in answer)) {
@@ -95,7 +95,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
     );
   }
   const { result, mode } = answer;
-  // Who followed it has seen what it wrote.
+  // The output of a followed run has already been printed.
   const tell = isFollowed ? noteEnd : showResult;
   if (!flags.json) tell(result, mode, nameOf);
   process.exitCode = exitCodeOfRun(result.state);

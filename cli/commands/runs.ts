@@ -69,7 +69,6 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
   });
 }
 
-/** All about it, in lines. */
 export function describeRun(run: RunDetail): readonly string[] {
   const phases = describePhases(run);
   return [...formatPairs(describe(run)), ...(phases.length === 0 ? [] : ['', ...phases])];
@@ -112,7 +111,7 @@ function describe(run: RunDetail): readonly Pair[] {
   if (result?.warm) pairs.push(['start', 'warm (pre-started process)']);
   if (result?.usage) pairs.push(...describeUsage(result.usage));
   if (run.choice !== null) pairs.push(['prediction', describeChoice(run.choice)]);
-  // Nodes of older versions don't tell.
+  // Older nodes omit these fields.
   if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
   if (run.spread) pairs.push(['spread', 'across nodes with free capacity']);
   if (run.ways_reason) pairs.push(['ways reason', run.ways_reason]);

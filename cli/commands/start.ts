@@ -49,7 +49,7 @@ export function withNodeOptions(command: Command): Command {
   return command.option('--config <FILE>', 'JSON file with any of these options');
 }
 
-/** Defaults are told, not set: `loadConfig` has to know which flags were given. */
+/** Defaults appear only in the help text, because `loadConfig` must know which flags were given. */
 function toFlag(option: NodeOption): Option {
   const help = option.default === null ? option.help : `${option.help} (default: ${option.default})`;
   const value = option.bare === null ? `<${option.value}>` : `[${option.value}]`;
@@ -77,7 +77,7 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   const config = await configOf(flags, environment, (message) => warnings.push(message));
   const interrupted = Promise.withResolvers<'interrupted'>();
   const reloads = config.tlsCert !== null || Boolean(flags.config ?? environment.FSCHED_CONFIG);
-  /** While runs are waited for. */
+  /** Set while a graceful shutdown waits for runs. */
   let waiting: AbortController | null = null;
   onInterrupt(() => interrupted.resolve('interrupted'), {
     ...(reloads && { signals: ['SIGINT', 'SIGTERM'] }),
@@ -87,12 +87,12 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
       return isFirst;
     },
   });
-  // Caught from the first moment on: what renews certificates may well do so while the node starts.
+  // Handle SIGHUP from the beginning, because a certificate renewal may send it while the node is starting.
   const starting = Promise.withResolvers<Launched>();
   let reloaded: Promise<unknown> = starting.promise;
   if (reloads) {
     process.on('SIGHUP', () => {
-      // One after the other: the last that was written is what holds in the end.
+      // Reloads run one after another, so that the newest configuration is applied last.
       reloaded = reloaded.then(async () => {
         const running = await starting.promise;
         await reload(
@@ -119,7 +119,7 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   await daemon.stop();
   if (end !== 'interrupted')
     throw new CliError(EXIT.START_FAILED, `the node stopped: ${end.message}`, { cause: end });
-  // Whatever still holds the event loop, a stopped node has nothing left to do.
+  // Exit explicitly, because leftover handles could keep the event loop alive.
   process.exit(EXIT.OK);
 }
 
@@ -128,7 +128,7 @@ interface Launched {
   readonly logger: DaemonLog;
 }
 
-/** A configuration that is no good changes nothing; the certificate is another matter, and is read all the same. */
+/** An invalid configuration is ignored, but the certificate is reloaded in any case. */
 async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>): Promise<void> {
   const [next] = await Promise.all([
     reading.catch((error: unknown) => {
@@ -154,12 +154,12 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
   const isReadable = config.logFormat === 'pretty' || (config.logFormat === 'auto' && process.stderr.isTTY);
   const format = isReadable ? readableLine : undefined;
   const sink = pino(
-    // A line may hold what a stranger said, and be read at a terminal.
+    // A log line may contain untrusted text and be read at a terminal, so control characters are escaped.
     { level: 'debug', base: { node: config.name }, hooks: { streamWrite: printableJson } },
     makeLogStream(logsToJournal(environment) ? withPriority(format) : format),
   );
   const logger = new DaemonLog({ level: config.logLevel }, { sink });
-  // For the hour in which no master is there to ask.
+  // SIGUSR2 toggles debug logging. Unlike `fsched log-level`, it works without a master.
   process.on('SIGUSR2', () => {
     logger.level = logger.level === 'debug' ? config.logLevel : 'debug';
   });

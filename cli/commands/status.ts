@@ -17,7 +17,7 @@ export function registerStatus(program: Command): void {
 async function showStatus(flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
   const asked = client.get('/cluster');
-  // Asked at the same time; whether it failed matters only after the node has answered for itself.
+  // This request runs concurrently. Its error is handled below, after the node's own health is known.
   asked.catch(() => {});
   const health = await client.get('/healthz');
   try {
@@ -33,7 +33,7 @@ async function showStatus(flags: ApiFlags): Promise<void> {
   }
 }
 
-/** Nothing where it tells strangers no more than that it is up. */
+/** Returns nothing for the brief response that an unauthenticated caller gets. */
 const describeNode = (health: HealthAnswer): readonly Pair[] =>
   'id' in health
     ? [

@@ -104,7 +104,7 @@ async function submit(name: string, written: string | undefined, flags: SubmitFl
   const deadlineMs = performance.now() + 1000 * limitSeconds;
   const query = { wait: waitSeconds && Math.min(waitSeconds, FIRST_WAIT_SECONDS) };
   const asked = recoverable(client.post('/submit', { ...request, query }), request.headers);
-  // The same key again, without waiting, is answered with the run that it made.
+  // Repeating the request with the same key and no wait returns the run that it created.
   const findRun = async () => (await client.post('/submit', request)).run_id;
   let answer = await (waitSeconds === undefined ? asked : untilInterrupted(asked, findRun));
   if (!('result' in answer) && limitSeconds > FIRST_WAIT_SECONDS) {
@@ -126,7 +126,7 @@ async function submit(name: string, written: string | undefined, flags: SubmitFl
   process.exitCode = EXIT.TIMED_OUT;
 }
 
-/** What is the same of all runs of a batch. */
+/** The request fields that all runs of a batch share. */
 const requestOf = async (name: string, flags: SubmitFlags): Promise<Submission> => ({
   function_name: name,
   max_slowdown: flags.maxSlowdown,

@@ -57,7 +57,7 @@ async function bundle(given: string | undefined, { json, ...flags }: Flags, envi
   ]);
 }
 
-/** What lies there is known to be secret, wherever else it is written. */
+/** The contents of these files are secret, and are redacted wherever they appear. */
 const secretFilesOf = ({ dataDir, tokenFile, apiTokenFile, tlsKey }: NodeConfig): readonly string[] => [
   ...['peer-key', 'cluster-key', 'join-token', 'api-token'].map((name) => join(dataDir, name)),
   ...[tokenFile, apiTokenFile, tlsKey].filter((file) => file !== null),

@@ -82,7 +82,7 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   );
   const done = showProgress(() => `uploading ${basename(file)} (${formatBytes(content.size)})`);
   const send = () => client.post('/controller/task/new', { body: form });
-  // One with secrets is a new task each time, and it may have come to the tables all the same.
+  // Do not retry an upload with secrets: each one creates a new task, and the first may have been committed.
   const answer = await (secrets === undefined ? throughElections(send) : send()).finally(done);
   for (const warning of answer.warnings ?? []) note(`warning: ${warning}`);
   show(flags, answer, ({ task_id: id }) => [id]);

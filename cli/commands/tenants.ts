@@ -46,7 +46,7 @@ interface SetFlags extends ApiFlags, RetentionFlags {
   readonly stored?: string;
 }
 
-/** What it has, and of how many it may have. */
+/** Formats usage and its limit, such as "3 of 10". */
 const of = (has: number | string, most: number | null, shown = String(most)): string =>
   most === null ? String(has) : `${has} of ${shown}`;
 

@@ -90,7 +90,7 @@ async function create(flags: CreateFlags): Promise<void> {
   reveal(flags, await makeClient(flags).post('/tokens', { body }));
 }
 
-/** Of a `--ttl`, which says its unit. */
+/** Parses `--ttl`, which must have a unit. */
 export function secondsOf(ttl: string): number {
   const usage = (why: string) => new CliError(EXIT.USAGE, `--ttl: ${why}`);
   if (readNumber(ttl).ok) throw usage(`missing unit: use ${ttl}h or ${ttl}d, or never`);
@@ -103,7 +103,7 @@ export function secondsOf(ttl: string): number {
   return Math.round(parsed.value / 1000);
 }
 
-/** The token alone on standard output, for `$(fsched token create)`. */
+/** Prints only the token on standard output, so that `$(fsched token create)` works. */
 function reveal(flags: ApiFlags, made: NewToken): void {
   show(flags, made, ({ token, aws_access_key_id: id, aws_secret_access_key: secret }) =>
     id === undefined ? [token] : [`AWS_ACCESS_KEY_ID=${id}`, `AWS_SECRET_ACCESS_KEY=${secret}`],
@@ -162,7 +162,7 @@ async function rotate(wanted: string, flags: ApiFlags): Promise<void> {
 }
 
 async function find(wanted: string, flags: ApiFlags): Promise<Token> {
-  // Whoever gives the token itself shall not send it about to find out.
+  // Reject a token's secret locally, so that it is never sent as an id.
   if (/^fs[aj]_/.test(wanted))
     throw new CliError(
       EXIT.USAGE,

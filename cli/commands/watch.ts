@@ -40,7 +40,7 @@ async function watch(wanted: string, flags: ApiFlags): Promise<void> {
   if (run.result !== null) await deliverProducts(client, run.result, flags);
 }
 
-/** Tells what becomes of a run and, without --json, passes on what it writes. The run as it is at its end. */
+/** Reports a run's state changes and, without --json, streams its output. Returns the finished run. */
 export async function followRun(
   id: string,
   flags: ApiFlags,
@@ -60,13 +60,13 @@ export async function followRun(
         ),
       );
   const followed = Promise.all([tellStates(client, id), ...copied]);
-  // Where the run can't be asked after any more, its output is no longer waited for.
+  // If the run's state can no longer be fetched, stop waiting for its output too.
   followed.catch(() => failed.abort());
   const [run] = await untilInterrupted(followed, async () => id).catch((cause) => failWithRun(id, cause));
   return run;
 }
 
-/** Says each state once; the run when it is over. While there is no master it is asked again. */
+/** Prints each state once and returns the finished run. It keeps polling while there is no master. */
 async function tellStates(client: ApiClient, id: string): Promise<RunDetail> {
   for (let told = ''; ; await delay(POLL_MS)) {
     try {

@@ -1,4 +1,4 @@
-/** The scheduler of this program over the runs of a cluster that has other machines than it had, or another policy. */
+/** Replays a cluster's past runs through the scheduler with different machines or a different policy. */
 import { type Command, Option } from 'commander';
 import type { Worker } from '../../client/index.ts';
 import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
@@ -14,7 +14,7 @@ import { show } from '../output.ts';
 import { domainsOf, pastOf, rulesOf, waitOf } from '../replay-input.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
-/** Of so many tenants the table tells; --json of all. */
+/** The table shows this many tenants. --json includes all of them. */
 const SHOWN_TENANTS = 8;
 
 const MORE = `
@@ -128,7 +128,7 @@ const ROWS: readonly Row[] = [
   ['unschedulable', (each) => String(each.never_placed), false],
 ];
 
-/** Of those with the most runs, where there are several: an order that costs all nothing may cost one of them much. */
+/** Rows for the busiest tenants, because a policy that is neutral overall can still hurt one tenant. */
 function tenantRows({ tenants }: Summary): readonly Row[] {
   if (tenants.length < 2) return [];
   const busiest = tenants.toSorted((left, right) => right.runs - left.runs).slice(0, SHOWN_TENANTS);

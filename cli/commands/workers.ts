@@ -50,7 +50,7 @@ async function addWorker(host: string, flags: ApiFlags): Promise<void> {
 async function removeWorker(wanted: string, flags: ApiFlags): Promise<void> {
   const { id, name } = pickMember(Object.values(await fetchWorkers(flags)), wanted);
   const answer = await makeClient(flags).delete('/cluster/workers/{id}', { path: { id } });
-  // Nodes of older versions tell none.
+  // Older nodes omit `revoked_tokens`.
   show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
     `${name} (${id}) is no longer a member`,
     ...revoked.map((id) => `revoked join token ${id} so that the node cannot rejoin with it`),

@@ -1,4 +1,4 @@
-/** What a shell may complete the last word of a command line to, by the commands alone. */
+/** Determines the possible completions of the last word from the command tree, without contacting a node. */
 import type { Command, Option } from 'commander';
 
 export interface Suggestion {
@@ -8,24 +8,24 @@ export interface Suggestion {
 
 export interface Expected {
   readonly words: readonly Suggestion[];
-  /** Name of the value that is written here, such as `run` or `file`, where that isn't one of `words`. */
+  /** The name of the expected value, such as `run` or `file`, if it is not one of `words`. */
   readonly value: string | null;
-  /** What of the last word comes before the value: `--node=`. */
+  /** The part of the last word before the value, such as `--node=`. */
   readonly prefix: string;
 }
 
-/** Where a command line has come to before its last word. */
+/** The parser's state before the last word. */
 interface Position {
   readonly command: Command;
-  /** Words that are neither options nor commands. */
+  /** The number of positional arguments so far. */
   readonly taken: number;
-  /** Whose value comes next. */
+  /** The option whose value comes next, if any. */
   readonly option: Option | null;
   /** After `--` nothing is an option. */
   readonly isPlain: boolean;
 }
 
-/** @param words those after `fsched`; the last one is being written and may be empty */
+/** @param words the words after `fsched`; the last one is being typed and may be empty */
 export function expectedAt(program: Command, words: readonly string[]): Expected {
   const last = words.at(-1) ?? '';
   const { command, taken, option, isPlain } = words.slice(0, -1).reduce(step, {

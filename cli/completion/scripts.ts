@@ -1,6 +1,6 @@
 /**
- * What shells are told once. Each asks the program itself for what may come next: one suggestion a line, and after a
- * tab what it is about; `:files` and `:dirs` stand for what the shell completes by itself.
+ * Shell completion scripts. Each calls the program, which prints one suggestion per line, followed by a tab and a
+ * description. `:files` and `:dirs` ask the shell to complete paths itself.
  */
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -54,8 +54,8 @@ complete -c fsched -f -a '(__fsched_complete)'
 };
 
 /**
- * Bash takes words apart at these, and puts what is chosen in place of the last piece only.
- * @returns the words as they were written, and how much of the last one is before that piece
+ * Rejoins words that Bash split at separators such as `=` and `:`. Bash replaces only the last piece.
+ * @returns the words as typed, and the length of the last word before that piece
  */
 export function joinPieces(pieces: readonly string[]): {
   readonly words: readonly string[];

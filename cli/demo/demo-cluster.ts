@@ -1,4 +1,4 @@
-/** The three nodes of the demo, and what the demo waits for in them. */
+/** Starts the demo's three nodes and waits for cluster conditions. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const PATIENCE_MS = 30_000;
 const FIRST = 'alpha';
 const POLL_MS = 10;
 
-/** Repeats `attempt` until it gives something; failures on the way are the reason for waiting. */
+/** Repeats `attempt` until it returns a value. Errors are retried until the deadline. */
 export async function waitFor<T>(what: string, attempt: () => Promise<T | null>): Promise<T> {
   const deadline = performance.now() + PATIENCE_MS;
   let lastError: unknown = null;
@@ -47,14 +47,14 @@ export class DemoCluster implements AsyncDisposable {
     return new DemoCluster(await mkdtemp(join(tmpdir(), 'fsched-demo-')), environment);
   }
 
-  /** The first node makes the token; the others join through it. */
+  /** The first node creates the join token, and the others join through it. */
   async start(): Promise<void> {
     const [first, ...others] = this.nodes;
     await first?.start();
     await Promise.all(others.map((node) => this.startJoining(node)));
   }
 
-  /** Starts a node, perhaps again, through whoever is up now. */
+  /** Starts or restarts a node, joining through any node that is up. */
   async startJoining(node: DemoNode): Promise<void> {
     const through = this.up.find((candidate) => candidate !== node)?.ready.mesh[0];
     const [first] = this.nodes;
@@ -62,7 +62,7 @@ export class DemoCluster implements AsyncDisposable {
     await node.start(['--join', through, '--token-file', this.tokenFile]);
   }
 
-  /** Made by the first node. */
+  /** The first node creates this file. */
   get tokenFile(): string {
     return join(this.#folder, FIRST, 'join-token');
   }
@@ -75,7 +75,7 @@ export class DemoCluster implements AsyncDisposable {
   async agreedMaster(): Promise<{ readonly master: DemoNode; readonly term: number }> {
     return waitFor('one master that every node agrees on', async () => {
       const told = await Promise.all(this.up.map((node) => node.client(2000).get('/healthz')));
-      // Only strangers are told less.
+      // Only unauthenticated callers get the brief form.
       const views = told.filter((health) => 'master' in health);
       const [view] = views;
       if (
@@ -88,7 +88,7 @@ export class DemoCluster implements AsyncDisposable {
     });
   }
 
-  /** A node that is up and isn't master, so that its answers show forwarding. */
+  /** Returns a live node other than the master, so that the demo exercises forwarding. */
   async follower(): Promise<DemoNode> {
     const { master } = await this.agreedMaster();
     const follower = this.up.find((node) => node !== master);

@@ -19,7 +19,7 @@ interface Ready {
 }
 
 interface DemoNodeOptions {
-  /** Of the data directories and logs of all nodes. */
+  /** The parent of all nodes' data directories and logs. */
   readonly folder: string;
   readonly flags: readonly string[];
   readonly environment: Environment;
@@ -49,7 +49,7 @@ export class DemoNode {
     if (this.#ready === null) throw new Error(`${this.name} is not up`);
     return this.#ready;
   }
-  /** `timeoutMs` null: as long as it takes. */
+  /** A null `timeoutMs` means no limit. */
   client(timeoutMs: number | null = 10_000): ApiClient {
     return new ApiClient({
       api: this.ready.rest,
@@ -61,13 +61,13 @@ export class DemoNode {
     });
   }
 
-  /** Resolves when it serves; `more` flags come after those of the constructor. */
+  /** Resolves when the node is ready. `more` is appended to the constructor's flags. */
   async start(more: readonly string[] = []): Promise<void> {
     const { flags, environment } = this.#options;
     const own = ['start', '--name', this.name, '--data-dir', this.dataDir, ...flags, ...more];
     const program = process.argv[1];
     if (program === undefined) throw new Error('the demo cannot locate the fsched executable');
-    // The environment of this shell is meant for one node, not for three.
+    // The shell's FSCHED_ variables describe a single node, so they must not reach the demo's three.
     const env = Object.fromEntries(
       Object.entries(environment).filter(([variable]) => !variable.startsWith('FSCHED_')),
     );
@@ -95,12 +95,12 @@ export class DemoNode {
     }
   }
 
-  /** As a power cut would end it. */
+  /** Kills the node abruptly, like a power cut. */
   kill(): Promise<void> {
     return this.#end('SIGKILL');
   }
 
-  /** Politely, and by force when that takes too long. */
+  /** Stops the node gracefully, and kills it if that takes too long. */
   async stop(): Promise<void> {
     const force = setTimeout(() => this.#child?.kill('SIGKILL'), STOPS_WITHIN_MS);
     await this.#end('SIGTERM');

@@ -1,6 +1,6 @@
 /**
- * The whole path on one machine: three nodes, one master, a function benchmarked and run through a node that
- * isn't master, the master killed, and the same again. Every step checks what it says.
+ * An end-to-end demo on one machine. It starts three nodes, benchmarks and runs a function through a follower, kills
+ * the master and runs it again. Every step verifies its result.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ import type { DemoNode } from './demo-node.ts';
 import { chooseExample, type Example, expectedOutput } from './example.ts';
 
 export interface DemoOptions {
-  /** Whether it ends after the last step. */
+  /** Whether to exit after the last step. */
   readonly once: boolean;
   readonly environment: Environment;
 }
@@ -36,7 +36,7 @@ export async function runDemo({ once, environment }: DemoOptions): Promise<ExitC
   await using cluster = await DemoCluster.create(environment);
   try {
     const steps = showEverything(cluster, mayColour(environment)).then(() => 'done' as const);
-    // An interrupt stops the nodes under the steps' feet; that they then fail is no news.
+    // An interrupt stops the nodes, so the remaining steps are expected to fail.
     steps.catch(() => {});
     if ((await Promise.race([steps, interrupted.promise])) === 'interrupted') return EXIT.INTERRUPTED;
   } catch (error) {
@@ -117,7 +117,7 @@ async function showBenchmark(cluster: DemoCluster, example: Example, taskId: str
   show(describeProfile(profile));
 }
 
-/** Several runs at once, so that there is something to draw. */
+/** Starts several runs at once, so that the drawing shows several partitions. */
 async function showRun(
   cluster: DemoCluster,
   example: Example,
@@ -146,7 +146,7 @@ async function showRun(
   }
 }
 
-/** What the nodes' caches looked like when most of the runs held ways, and filled most. */
+/** Returns the state of the nodes' caches at the moment when the runs occupied the most of them. */
 async function busiestMoment(node: DemoNode, runs: Promise<unknown>): Promise<readonly DrawnNode[]> {
   const over = runs.then(() => true);
   let busiest: readonly DrawnNode[] = [];
@@ -184,7 +184,7 @@ async function showFailover(cluster: DemoCluster, example: Example): Promise<Dem
   const next = await cluster.agreedMaster();
   if (next.term <= term) throw new Error(`term ${next.term} does not follow term ${term}`);
   show([`${next.master.name} is master of term ${next.term}; the next write was accepted after ${outage}.`]);
-  // The write was a run like any other; it shall not be among those that are drawn next.
+  // That write created a run. Wait for it, so that it does not appear in the next drawing.
   await waitFor('the end of that run', async () => {
     return (await survivor.client().get('/runs/{run_id}', { path: { run_id } })).finished_at;
   });
@@ -207,7 +207,7 @@ async function showReturn(cluster: DemoCluster, dead: DemoNode): Promise<void> {
   ]);
 }
 
-/** What the node itself holds, asked over libp2p: REST would forward the question to the master. */
+/** Reads the node's local state over libp2p, because a REST request would be forwarded to the master. */
 async function tablesOf(node: DemoNode): Promise<Inspection['tables']> {
   const [target] = node.ready.mesh;
   if (target === undefined) throw new Error(`${node.name} has no listen address`);

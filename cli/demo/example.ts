@@ -1,4 +1,4 @@
-/** The function of the demo: it scans one array again and again, so it is slow until the array fits into its ways. */
+/** The demo's function. It scans one array repeatedly, so it is slow until the array fits into its ways. */
 import { spawnSync } from 'node:child_process';
 
 export interface Example {
@@ -8,11 +8,11 @@ export interface Example {
   readonly inputSize: number;
 }
 
-/** Bytes: three and a half of the ways of the demo's caches. */
+/** Three and a half ways of the demo's caches. */
 const ARRAY_BYTES = 450_000;
 const SCANS = 200;
 
-/** It waits at its end, so that somebody can look at the ways that it has; a simulated cache counts no waiting. */
+/** The program sleeps at the end, so that its ways can be drawn. The cache simulation does not count that time. */
 const PYTHON = `"""Scans an array of N bytes ${SCANS} times: python3 scan.py N"""
 import sys, time
 
@@ -33,7 +33,7 @@ console.log('scanned', scanned);
 setTimeout(() => {}, 1200);
 `;
 
-/** Python where there is one, else the Node that runs us. */
+/** Uses Python if it is installed, and otherwise the current Node executable. */
 export function chooseExample(): Example {
   const python = findPython();
   return python !== null
@@ -42,8 +42,8 @@ export function chooseExample(): Example {
 }
 
 /**
- * The interpreter itself: `python3` may be a script of pyenv or asdf that starts some thirty programs first, and a
- * benchmark simulates the cache for each of them.
+ * Finds the real interpreter. `python3` may be a pyenv or asdf shim that starts about thirty programs, and a benchmark
+ * would simulate the cache for each of them.
  */
 function findPython(): string | null {
   const script = 'import sys; print(sys.executable)';
@@ -53,7 +53,7 @@ function findPython(): string | null {
   return /^\/[\w./-]+$/.test(path) ? path : 'python3';
 }
 
-/** What the program prints for `inputSize`: the demo checks it. */
+/** The output that the program must print for `inputSize`. */
 export function expectedOutput(inputSize: number): string {
   return `scanned ${SCANS * inputSize}\n`;
 }

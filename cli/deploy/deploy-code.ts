@@ -32,7 +32,7 @@ export interface DeployOptions {
   readonly report: Report;
   /** Whether a person at a terminal must agree to dropping settings. */
   readonly asks: boolean;
-  /** Called when the cluster takes over. */
+  /** Called when the deployment request is about to be sent. */
   readonly onStart?: () => void;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Tells when the files that `deploy` would upload have changed. It watches directories and not files, because many
+ * Detects changes to the files that `deploy` would upload. It watches directories instead of files, because many
  * editors save by renaming a new file over the old one. An event is only a hint to compare the files again.
  */
 import { type FSWatcher, lstatSync, readdirSync, statSync, watch } from 'node:fs';

@@ -9,7 +9,7 @@ export class ProjectError extends Error {
 export class Spelling {
   readonly written: string;
   readonly value: number | boolean;
-  /** Null if the written form can stand as text. Otherwise, where the scalar is. */
+  /** Null if the written form can be used as text. Otherwise, the scalar's location. */
   readonly ambiguousAt: string | null;
 
   constructor(written: string, value: number | boolean, ambiguousAt: string | null) {

@@ -1,4 +1,4 @@
-/** CloudFormation's intrinsic functions and conditions. Whatever only AWS knows becomes a question. */
+/** CloudFormation's intrinsic functions and conditions. The user is asked for values that only AWS knows. */
 import {
   type Data,
   fieldOf,

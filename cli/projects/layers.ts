@@ -38,7 +38,7 @@ export function writeGenerated(path: string, text: string): void {
   utimesSync(path, GENERATED_AT, GENERATED_AT);
 }
 
-/** What of a layer has no place in a bundle. @throws ProjectError if it is not a directory */
+/** Reports the parts of a layer that cannot go into a bundle. @throws ProjectError if it is not a directory */
 export function inspectLayer({ path, origin, isSource }: Layer, root: string): Finding {
   const directory = resolve(root, path);
   if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory())

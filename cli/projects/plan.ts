@@ -13,7 +13,7 @@ export interface Layer {
 
 /** Paths are relative to the project file. Functions with equal code share one upload. */
 export type Code =
-  /** The function's `image` setting names it. */
+  /** The image is named by the function's `image` setting. */
   | { readonly type: 'registry'; readonly layers: readonly [] }
   | {
       readonly type: 'inline';
@@ -37,7 +37,7 @@ export interface PlannedFunction {
   readonly config: FunctionConfig;
   /** Variables that are sealed. */
   readonly secretEnvironment: Readonly<Record<string, string>>;
-  /** Moves to the deployed version. */
+  /** The alias that is moved to the deployed version. */
   readonly alias?: string | undefined;
 }
 

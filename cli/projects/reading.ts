@@ -88,7 +88,7 @@ export class Reading {
     return this.questions.size > 0 && text.includes('‹');
   }
 
-  /** For text that decides how the reading goes on. */
+  /** Returns text that later parsing depends on. Throws `Unanswered` if it still contains a placeholder. */
   settled(text: string): string {
     if (this.isPending(text)) throw new Unanswered();
     return text;
@@ -104,7 +104,7 @@ export class Reading {
     }
   }
 
-  /** Like `attempt`, for a value that is not worth a question. */
+  /** Like `attempt`, but drops any new questions, so the user is not asked for this value. */
   unasked<T>(read: () => T): T | undefined {
     const before = new Set(this.questions.keys());
     const value = this.attempt(read);
@@ -116,7 +116,7 @@ export class Reading {
     this.#secretUses++;
   }
 
-  /** Also tells whether a secret went into the value. */
+  /** Calls `read`, and reports whether a secret went into its value. */
   traced<T>(read: () => T): { readonly value: T; readonly secret: boolean } {
     const before = this.#secretUses;
     return { value: read(), secret: this.#secretUses > before };

@@ -1,7 +1,7 @@
 /**
- * A place in a project file. References are resolved only when a value is read, so nobody is asked for a value that
- * fsched does not use. A section remembers which keys were read, and `reportRest` lists all others: a property that no
- * reader knows cannot be ignored by accident.
+ * A place in a project file. References are resolved only when a value is read, so the user is never asked for a value
+ * that fsched does not use. A section remembers which keys were read, and `reportRest` lists all others, so an unknown
+ * property cannot be ignored by accident.
  */
 import {
   type Data,
@@ -23,7 +23,7 @@ class PlacedError extends ProjectError {}
 export class Section {
   readonly path: string;
   readonly reading: Reading;
-  /** As written. */
+  /** The value as written, with its references unresolved. */
   readonly raw: Data;
   readonly #resolve: Resolve;
   readonly #children = new Map<string, Section>();
@@ -43,7 +43,7 @@ export class Section {
     return this.value != null;
   }
 
-  /** Another value in this place. */
+  /** Returns a section with another value at this path. */
   with(raw: Data, path = this.path): Section {
     return new Section(raw, path, this.reading, this.#resolve);
   }

@@ -1,13 +1,13 @@
-/** Takes secrets out of text that goes to others: those that this machine has, wherever they stand, and what looks like one. */
+/** Redacts text for sharing. It removes this machine's known secrets and anything that looks like a secret. */
 
 import { readSmallBytes } from '../../node/os/small-file.ts';
 import { encodingOf } from '../../protocols/input/text.ts';
 
 const HIDDEN = '(hidden)';
-/** Shorter words of a file of secrets are names of its fields. */
+/** Shorter words in a secret file are assumed to be field names. */
 const MIN_WORD = 16;
 
-/** Tokens of fsched, keys in PEM, credentials of a header or a URL, and fields that are called like a secret. */
+/** fsched tokens, PEM private keys, credentials in headers and URLs, and fields with secret-like names. */
 const LOOKS_SECRET: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bfs[aj]_[0-9A-Za-z_-]+/g, HIDDEN],
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/g, HIDDEN],
@@ -20,7 +20,7 @@ const LOOKS_SECRET: readonly (readonly [pattern: RegExp, instead: string])[] = [
 ];
 
 export class Redactor {
-  /** The longest first: one may be part of another. */
+  /** Sorted longest first, because one secret may contain another. */
   readonly #secrets: readonly string[];
 
   constructor(secrets: Iterable<string>) {
@@ -30,7 +30,7 @@ export class Redactor {
       .toSorted((left, right) => right.length - left.length);
   }
 
-  /** Knows what these files hold, those of them that are there and may be read, and `values`. */
+  /** Creates a redactor for `values` and the contents of `files`. Unreadable files are skipped. */
   static async of(files: readonly string[], values: readonly string[]): Promise<Redactor> {
     const contents = await Promise.all(
       files.map((file) => readSmallBytes(file).catch(() => Buffer.alloc(0))),
@@ -44,7 +44,7 @@ export class Redactor {
   }
 }
 
-/** A file in all ways in which it is written down, and each long word in it, such as the lines of a key. */
+/** Returns a file's content in each common encoding, and each long word in it, such as the lines of a key. */
 function secretsIn(bytes: Buffer): readonly string[] {
   if (bytes.length === 0) return [];
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes).trim();

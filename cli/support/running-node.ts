@@ -1,4 +1,4 @@
-/** What the kernel tells of a node that runs: with what it was started, and where its log goes. */
+/** Reads a running node's arguments, environment and log destination from /proc. */
 import { execFile } from 'node:child_process';
 import { open, readFile, readlink, stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -15,11 +15,11 @@ const JOURNAL_LIMIT_MS = 15_000;
 export interface Started {
   readonly config: NodeConfig;
   readonly arguments: readonly string[];
-  /** Values of its variables that are secrets themselves. */
+  /** The values of its environment variables that are secrets. */
   readonly secrets: readonly string[];
 }
 
-/** @throws where this user may not look, or the process is no "fsched start" */
+/** @throws if this user cannot inspect the process, or if it is not "fsched start" */
 export async function startedAs(pid: number): Promise<Started> {
   const [line, variables, workingDirectory] = await Promise.all([
     readFile(`/proc/${pid}/cmdline`, 'utf8'),
@@ -39,7 +39,7 @@ export async function startedAs(pid: number): Promise<Started> {
   return { config, arguments: given, secrets: [environment.FSCHED_API_TOKEN ?? ''] };
 }
 
-/** The newest lines of what a node writes to its standard error. @throws a sentence where they can't be had */
+/** The latest lines of a node's standard error. @throws an error for the user if they are unavailable */
 export async function recentLog(pid: number | null): Promise<string> {
   if (pid === null) return journal(['--unit', 'fsched']);
   const place = await readlink(`/proc/${pid}/fd/2`);
@@ -48,7 +48,7 @@ export async function recentLog(pid: number | null): Promise<string> {
     const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
     return journal(groups.includes('/system.slice/fsched.service') ? ['--unit', 'fsched'] : [`_PID=${pid}`]);
   }
-  // By its descriptor, for the file may have another name by now.
+  // Open the log through its descriptor, because the file may have been renamed.
   const log = `/proc/${pid}/fd/2`;
   if ((await stat(log)).isFile()) return tail(log);
   throw new Error(`the node logs to ${place}, which cannot be read back: attach the log yourself`);
@@ -73,6 +73,6 @@ async function tail(path: string): Promise<string> {
   const from = Math.max(0, size - LOG_BYTES);
   const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);
   const text = buffer.toString('utf8', 0, bytesRead);
-  // The first line is cut.
+  // Drop the first line, which is incomplete.
   return from === 0 ? text : text.slice(text.indexOf('\n') + 1);
 }

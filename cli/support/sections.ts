@@ -1,4 +1,4 @@
-/** What a support bundle is made of: each part by itself, for what is broken may take any of them along. */
+/** The sections of a support bundle. Each is collected independently, because any of them may fail. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { arch, cpus, freemem, loadavg, release, totalmem, uptime } from 'node:os';
 import { join } from 'node:path';
@@ -12,18 +12,18 @@ import { recentLog } from './running-node.ts';
 
 export interface Subject {
   readonly config: NodeConfig;
-  /** Of the node that runs; null: none does. */
+  /** The pid of the running node, or null if it is stopped. */
   readonly pid: number | null;
   readonly searchPath: string;
 }
 
-/** Each gives its text, or rejects with why there is none. */
+/** Each function returns a section's text, or rejects with the reason why it is unavailable. */
 export type Sections = Readonly<Record<string, () => Promise<string>>>;
 
 const ANSWER_LIMIT_MS = 15_000;
 const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
-/** By the names of their files. */
+/** Returns the sections by file name. */
 export async function sectionsOf(subject: Subject): Promise<Sections> {
   const { config, pid } = subject;
   const { askOwnNode } = await import('../../node/doctor/check-members.ts');
@@ -51,7 +51,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
   };
 }
 
-/** Old answers will do: there may be no master. */
+/** The client allows stale reads, because there may be no master. */
 function clientOf(config: NodeConfig, told: string | null): ApiClient {
   const { rest, tlsCert, apiTokenFile, dataDir } = config;
   const own = `${tlsCert === null ? 'http' : 'https'}://${formatHostPort(rest)}`;
@@ -90,7 +90,7 @@ async function examineMachine({ config, searchPath }: Subject): Promise<string> 
   return json(await examine(config, searchPath, systemClock));
 }
 
-/** Names, sizes and modes; nothing that files hold. */
+/** Lists names, sizes and modes, but no file contents. */
 async function listDirectory(directory: string): Promise<string> {
   const names = (await readdir(directory)).toSorted();
   const lines = names.map(async (name) => {
@@ -102,7 +102,7 @@ async function listDirectory(directory: string): Promise<string> {
   return `${(await Promise.all(lines)).join('\n')}\n`;
 }
 
-/** Of a node that is stopped: how far its log reaches, and whom it knows. Nothing is changed. */
+/** Reports a stopped node's log position and known members, without changing anything. */
 async function readLog(dataDir: string): Promise<string> {
   const { recover } = await import('../../node/recovery/recover.ts');
   const {

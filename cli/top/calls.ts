@@ -17,7 +17,7 @@ type Held = FunctionCalls['cache'][number];
 const labelOf = ({ tenant, name }: FunctionCalls): string =>
   tenant === DEFAULT_TENANT ? name : `${tenant}/${name}`;
 
-/** The value that all its nodes agree on. */
+/** Shows a value if it is the same on all of a function's nodes, and otherwise "mixed". */
 const common =
   (read: (held: Held) => string) =>
   ({ cache }: FunctionCalls): string => {

@@ -1,4 +1,4 @@
-/** Draws `fsched top`: pure, from what is known to lines that fit. */
+/** Renders the screen of `fsched top` as lines. Pure. */
 import type { Run, RunDetail, Worker } from '../../client/index.ts';
 import { isTerminal } from '../../protocols/schema/run.ts';
 import { printable } from '../../protocols/schema/text.ts';
@@ -15,23 +15,23 @@ import type { Picture } from './picture.ts';
 export interface Scene {
   readonly picture: Picture;
   readonly view: View;
-  /** Of the run that is looked at; null: it isn't there yet. */
+  /** The details of the selected run, or null until they have been fetched. */
   readonly run: RunDetail | null;
-  /** Something that the person should know, such as that nobody answers. */
+  /** A status message, for example that the node is unreachable. */
   readonly notice: string | null;
   readonly nowMs: number;
 }
 
 export interface Size {
   readonly width: number;
-  /** Null: as many lines as there are. */
+  /** Null means unlimited height. */
   readonly height: number | null;
   readonly colour: boolean;
 }
 
 export interface Frame extends Listed {
   readonly lines: readonly string[];
-  /** The line on which the cursor is; null: there is none. */
+  /** The index of the cursor's line, or null if there is no cursor. */
   readonly marked: number | null;
 }
 
@@ -40,7 +40,7 @@ const MOST_FUNCTIONS_AT_ONCE = 20;
 /** The share of the screen's lines for functions. */
 const FUNCTIONS_SHARE = 0.2;
 const MOST_TENANTS = 3;
-/** With their titles. */
+/** The minimum height of the run list, including its header. */
 const LEAST_RUNS = 5;
 const HINT = 'q quit  ↑↓ move  Enter details  / filter  c cancel  f functions  ? help';
 
@@ -80,7 +80,7 @@ export function drawFrame(scene: Scene, size: Size): Frame {
 const noRuns = ({ filter }: View): string =>
   filter === '' ? 'no runs: "fsched run TASK SIZE" starts one' : 'no run matches the filter; Esc clears it';
 
-/** Exactly so many lines, so that the last stays where it is. */
+/** Pads or cuts to the exact height, so that the footer stays in place. */
 const fill = (lines: readonly string[], room: number | null): readonly string[] =>
   room === null ? lines : Array.from({ length: room }, (_, index) => lines[index] ?? '');
 
@@ -153,7 +153,7 @@ const NODE_COLUMNS: readonly Column<Worker>[] = [
 ];
 const LEFT_WIDTH = 34;
 
-/** One line for each, and more where it has more caches than fit. */
+/** One line per node, or more if its caches do not fit on one. */
 function nodesOf(
   { picture }: Scene,
   { width, colour }: Size,
@@ -169,7 +169,7 @@ function nodesOf(
       `${pad(row === 0 ? (left[index] ?? '') : '')}${bars}`.trimEnd(),
     ),
   );
-  // Beside the titles and the empty line.
+  // Reserve two lines for the header and the blank line.
   const most = room === null ? lines.length : Math.max(1, room - 2);
   const rest = lines.length - most;
   return [
@@ -201,7 +201,7 @@ function barsOf(
   return lines.map(({ text }) => text);
 }
 
-/** Nothing where nobody shares the cluster. */
+/** Empty unless there are several tenants. */
 function tenantsOf({ tenants }: Picture, { width }: Size): readonly string[] {
   if (tenants.length < 2) return [];
   const busiest = tenants.toSorted((left, right) => right.ways - left.ways || right.queued - left.queued);

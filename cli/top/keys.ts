@@ -1,15 +1,15 @@
-/** What keys do to the view of `fsched top`: pure. They are those of k9s. */
+/** The key bindings of `fsched top`, modelled on k9s. Pure. */
 import type { Key } from 'node:readline';
 
 export interface View {
   readonly screen: 'list' | 'run' | 'functions' | 'help';
-  /** The run on which the cursor is; null, or one that is gone: the first. */
+  /** The id of the run under the cursor. If it is null or no longer listed, the first run is selected. */
   readonly selected: string | null;
-  /** Lines that were scrolled away on the screens of text. */
+  /** The scroll offset of the text screens, in lines. */
   readonly scrolled: number;
   readonly filter: string;
   readonly isTyping: boolean;
-  /** The run of which it is asked whether to cancel it. */
+  /** The run whose cancellation awaits confirmation. */
   readonly doomed: string | null;
 }
 
@@ -22,7 +22,7 @@ export const FIRST_VIEW: View = {
   doomed: null,
 };
 
-/** What isn't done by looking. */
+/** A side effect that a key requests, beyond changing the view. */
 export type Wish =
   | { readonly type: 'quit' | 'interrupt' }
   | { readonly type: 'cancel'; readonly run: string };
@@ -35,11 +35,11 @@ interface Step {
 export interface Listed {
   /** Ids of the runs that pass the filter, from top to bottom. */
   readonly ids: readonly string[];
-  /** Those of them that can be cancelled. */
+  /** The listed runs that can be cancelled. */
   readonly active: ReadonlySet<string>;
   /** How many lines a page has. */
   readonly page: number;
-  /** How many lines a screen of text has beyond the first page. */
+  /** The number of lines of a text screen beyond its first page. */
   readonly below: number;
 }
 
@@ -98,7 +98,7 @@ export function press(view: View, character: string | undefined, key: Key, liste
 
 const within = (most: number, wanted: number): number => Math.max(0, Math.min(most, wanted));
 
-/** The run that is meant, whatever has become of the list. */
+/** The selected run, or the first run if the selected one is no longer listed. */
 export const selectedOf = ({ selected }: Pick<View, 'selected'>, ids: readonly string[]): string | null =>
   selected !== null && ids.includes(selected) ? selected : (ids[0] ?? null);
 

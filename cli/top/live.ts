@@ -1,6 +1,6 @@
 /**
- * `fsched top` at a terminal: draws anew when something happens in the cluster, when a key is pressed, and every two seconds for
- * what is no event, such as load. A node that doesn't answer is asked until it does.
+ * The interactive mode of `fsched top`. It redraws on cluster events, on key presses, and every two seconds for values
+ * without events, such as load. An unreachable node is retried indefinitely.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunDetail } from '../../client/index.ts';
@@ -14,20 +14,20 @@ import { type Picture, readPicture } from './picture.ts';
 import { Screen } from './screen.ts';
 
 const PERIOD_MS = 2_000;
-/** Where much happens, the node is asked no more often. */
+/** The minimum interval between refreshes, however many events arrive. */
 const PAUSE_MS = 500;
-/** So long a word on what was done stays. */
+/** How long a notice stays on the screen. */
 const NOTICE_MS = 4_000;
 
 export interface Clients {
-  /** Takes old answers, too. */
+  /** A client that allows stale reads. */
   readonly looker: ApiClient;
   readonly asker: ApiClient;
-  /** Waits for as long as it takes. */
+  /** A client without a timeout, for the event stream. */
   readonly follower: ApiClient;
 }
 
-/** Until the person has seen enough; returns how the program ends. Throws where there is nothing to see from the start. */
+/** Runs until the user quits, and returns the exit code. Throws if the first refresh fails. */
 export async function showLive(clients: Clients, colour: boolean): Promise<ExitCode> {
   const first = await readPicture(clients.looker, clients.asker);
   const top = new Top(clients, colour, first);
@@ -44,10 +44,10 @@ class Top {
   #run: RunDetail | null = null;
   #frame: Frame | null = null;
   #notice: string | null = null;
-  /** Set while the node doesn't answer. */
+  /** The error to show while the node is unreachable. */
   #trouble: string | null = null;
   #exitCode: ExitCode = EXIT.OK;
-  /** Ends the wait for the next look. */
+  /** Triggers the next refresh immediately. */
   #wake = (): void => {};
 
   constructor(clients: Clients, colour: boolean, picture: Picture) {
@@ -120,14 +120,14 @@ class Top {
     if (this.#notice === said) this.#notice = null;
   }
 
-  /** Without events there are still the looks. */
+  /** Refreshes on each event. If the stream fails, the periodic refresh continues. */
   async #follow(): Promise<void> {
     const { signal } = this.#over;
     const tell = (): void => this.#wake();
     try {
       for await (const _event of followEvents(this.#clients.follower, {}, signal, tell)) this.#wake();
     } catch {
-      // The next look says what is wrong.
+      // The next refresh reports the problem.
     }
   }
 

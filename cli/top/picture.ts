@@ -1,25 +1,25 @@
-/** What `fsched top` shows of a cluster, as one node knows it at a moment. */
+/** Fetches the cluster state that `fsched top` shows, from one node. */
 import type { CallOverview, Cluster, Run, Tenant } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 
 export interface Picture {
   readonly cluster: Cluster;
-  /** Those that run, those that wait, and what was over last. */
+  /** Running, queued and recently finished runs. */
   readonly runs: readonly Run[];
-  /** As they were last told: the master alone knows them. */
+  /** The last known tenants. Only the master can report them. */
   readonly tenants: readonly Tenant[];
   /** Null if the node did not report them, such as one of an older version. */
   readonly calls: CallOverview | null;
 }
 
-/** Of each kind. */
+/** The limit for each group of runs. */
 const MOST_RUNS = 200;
-/** While another master is elected the rest is shown without delay. */
+/** A short timeout, so that an election does not delay the rest of the screen. */
 const TENANTS_WITHIN_MS = 1_000;
 
 /**
- * @param looker takes old answers, too, so that there is something to see without a master
- * @param asker speaks for the master
+ * The first client allows stale reads, so that there is something to show without a master. The second is for requests
+ * that need the master.
  */
 export async function readPicture(
   looker: ApiClient,
@@ -44,7 +44,7 @@ export async function readPicture(
 const rank = ({ state }: Run): number =>
   state === 'running' || state === 'assigned' ? 0 : state === 'queued' ? 1 : 2;
 
-/** What goes on first, then the queue as it stands, then what was over last. */
+/** Orders running runs first, then queued ones, then finished ones with the most recent first. */
 function inOrder(left: Run, right: Run): number {
   const byRank = rank(left) - rank(right);
   if (byRank !== 0) return byRank;

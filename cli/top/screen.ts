@@ -1,13 +1,13 @@
 /**
- * The whole terminal, for as long as somebody looks: its other page, no cursor, each key as it is pressed. However the
- * program ends (SIGKILL aside) the terminal is as it was before.
+ * Takes over the terminal: alternate screen, hidden cursor and raw input. The terminal is restored however the program
+ * exits, except by SIGKILL.
  */
 import { writeSync } from 'node:fs';
 import { emitKeypressEvents, type Key } from 'node:readline';
 import { printableButColour } from '../output.ts';
 
 const STDOUT = 1;
-/** Without wrapping: what is too long for a narrow terminal is cut by it, colours and all. */
+/** Line wrapping is disabled too, so that the terminal itself clips long lines. */
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[?7l';
 const LEAVE = '\u001b[0m\u001b[?7h\u001b[?25h\u001b[?1049l';
 const REVERSE = '\u001b[7m';
@@ -16,11 +16,11 @@ const PLAIN = '\u001b[0m';
 export interface ScreenListeners {
   readonly onKey: (character: string | undefined, key: Key) => void;
   readonly onResize: () => void;
-  /** Nobody can press a key any more. */
+  /** Called when the terminal's input has closed. */
   readonly onGone: () => void;
 }
 
-/** Whether there is a person who sees and types. */
+/** Whether both input and output are an interactive terminal. */
 export const hasScreen = (): boolean =>
   process.stdout.isTTY === true && process.stdin.isTTY === true && process.env.TERM !== 'dumb';
 
@@ -40,11 +40,11 @@ export class Screen implements Disposable {
   }
 
   get size(): { readonly width: number; readonly height: number } {
-    // A terminal that doesn't know its size says 0.
+    // A terminal of unknown size reports 0.
     return { width: process.stdout.columns || 80, height: process.stdout.rows || 24 };
   }
 
-  /** In place of what was there, without a moment in which it is empty. */
+  /** Overwrites the previous frame without clearing the screen first, which would flicker. */
   paint(lines: readonly string[], marked: number | null): void {
     if (!this.#isOpen) return;
     const shown = lines.map((line, index) => {
@@ -63,7 +63,7 @@ export class Screen implements Disposable {
     process.stdin.pause();
   }
 
-  /** At once: when the process ends nothing is written later. */
+  /** Restores the terminal synchronously, because asynchronous writes are lost when the process exits. */
   readonly #leave = (): void => {
     if (!this.#isOpen) return;
     this.#isOpen = false;

@@ -146,7 +146,7 @@ class Gateway {
     const head = isServer(task) ? requestHeadOf(request, requestId) : null;
     const event = head === null ? await this.#eventOf(reply, endpoint, requestId) : NO_EVENT;
     const isSigned = request.principal !== null && request.headers.authorization?.startsWith(ALGORITHM);
-    // The listener has not asked for a body that is over the API's limits, which do not apply to a web server.
+    // The listener sent no 100 Continue for a body over the API's limits, but those do not apply to a web server.
     if (head?.input === 'body' && request.headers.expect && mustClose(request.raw)) reply.raw.writeContinue();
     const stream = new ClientStream(reply, {
       request: head,

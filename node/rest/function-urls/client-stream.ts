@@ -38,7 +38,7 @@ export class ClientStream implements CallStream {
   #state: 'new' | 'body' | 'bodiless' | 'tunnel' | 'ended' | 'cancelled' = 'new';
   #producer: StreamProducer | undefined;
   #prelude: PreludeReader | undefined;
-  /** Of a declared length. */
+  /** The bytes that remain of the declared Content-Length. Null if none was declared. */
   #missingBytes: number | null = null;
 
   constructor(reply: FastifyReply, options: ClientStreamOptions) {
@@ -83,7 +83,7 @@ export class ClientStream implements CallStream {
     if (this.#state !== 'body' || chunk.length === 0) return true;
     if (this.#missingBytes !== null) {
       this.#missingBytes -= chunk.length;
-      // The surplus would pass for the response to the next request on the connection.
+      // The surplus would be taken for the response to the next request on the connection.
       if (this.#missingBytes < 0) return this.#refuse('the body is longer than its Content-Length');
     }
     return this.#response.write(chunk);

@@ -18,7 +18,7 @@ export function configuredEndpoint(resource: LambdaResource, task: Task): Destin
       'this URL has no permission for public access; add one for lambda:InvokeFunctionUrl, or use AWS_IAM';
     return { type: 'unknown', cors: url.cors, error: new ApiError('FORBIDDEN', message) };
   }
-  // Whoever deploys with "--url token" expects the function not to be public.
+  // A function that was deployed with "--url token" must not become public.
   const access = alias === null && task.settings?.url === 'token' ? 'token' : configured;
   const payload = task.settings?.urlPayload ?? '2.0';
   const urlId = hostPrefixOf(url.label, tenant);

@@ -7,7 +7,7 @@ import { endToEndHeaders, hasBody } from '../http-headers.ts';
 import type { Principal } from '../principal.ts';
 import { isWebSocketHandshake } from '../upgrades.ts';
 
-/** Frameworks believe these, so only a reverse proxy on this machine may send them. */
+/** Frameworks trust these headers, so only a reverse proxy on this machine may send them. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
 
 export interface RequestHeader {
@@ -49,7 +49,7 @@ export function requestHeadOf(request: FastifyRequest, requestId: string): Reque
   const { raw, method, originalUrl: target } = request;
   const sourceIp = sourceIpOf(request);
   const named = headersOf(request, sourceIp, String);
-  // The listener has answered this one.
+  // The listener has already handled `Expect`.
   named.delete('expect');
   if (!isLoopback(sourceIp)) for (const name of PROXY_HEADERS) named.delete(name);
   for (const [spelling, value] of [

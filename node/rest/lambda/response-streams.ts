@@ -1,4 +1,4 @@
-/** What Lambda's two ways to invoke make of a handler's stream. Both pass its bytes on as they are. */
+/** Adapts a handler's stream to Invoke and to InvokeWithResponseStream. Both pass its bytes on unchanged. */
 import type { ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';

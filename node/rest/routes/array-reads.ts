@@ -30,7 +30,7 @@ import { type App, clientSignal, type RouteContext, waitsWith } from './context.
 const tags = ['arrays'];
 const config = { scope: 'read' } as const;
 const POLL_MS = 100;
-/** A page of results ends once it exceeds either. */
+/** A page of results ends when it exceeds this size or has taken this long. */
 const PAGE_BYTES = 2 * 1024 ** 2;
 const PAGE_MS = 5000;
 const RESULTS_PER_TURN = 100;

@@ -8,7 +8,7 @@ import { type Reach, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { missingRun } from './runs.ts';
 
-/** Cancellations that share a commit. */
+/** The number of cancellations that share one commit. */
 const RUNS_PER_STEP = 500;
 
 const CancelBody = Type.Object(

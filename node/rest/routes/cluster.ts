@@ -1,4 +1,4 @@
-/** The cluster: its workers and its state. */
+/** Routes for the cluster's members and state. */
 
 import type { Static } from 'typebox';
 import { ApiError, unwrap } from '../errors.ts';

@@ -1,4 +1,4 @@
-/** What every route file is given, and what they share. */
+/** The context, route configuration and helpers that all route files share. */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
@@ -16,7 +16,7 @@ import type { Principal, RouteScope } from '../principal.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Any node answers this by itself; everything else goes to the master. */
+    /** The node that receives the request serves it. Other routes are forwarded to the master. */
     readonly local?: boolean;
     /** Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body. */
     readonly isDirect?: (request: FastifyRequest) => boolean;
@@ -25,21 +25,21 @@ declare module 'fastify' {
      * connections in its tenant. Null if this request does not wait.
      */
     readonly waitsFor?: (request: FastifyRequest) => string | null;
-    /** A small request whose Idempotency-Key makes it safe to send to the next master again. */
+    /** Marks a small request that can safely be resent to the next master with its Idempotency-Key. */
     readonly repeatable?: boolean;
-    /** What a caller must be allowed. Every route says it; that of what isn't there is `read`. */
+    /** The required scope. Every route must declare it; unknown paths require `read`. */
     readonly scope?: RouteScope;
-    /** The same for everybody, under whatever name the node was reached: nobody is asked who he is. */
+    /** The response is the same for all callers and host names, so authentication is skipped. */
     readonly isPublic?: boolean;
-    /** Touches only what is of the tenant of a token: such a token may do it. */
+    /** The route affects only the caller's tenant, so a token that is restricted to a tenant may use it. */
     readonly ofTenants?: boolean;
-    /** To what something is done, in brief and without secrets; for routes that the audit trail tells of. */
+    /** Describes the target of an audited request, briefly and without secrets. */
     readonly subject?: (request: FastifyRequest) => string;
   }
   interface FastifyRequest {
-    /** Null before it is known, and of strangers on routes for anyone. */
+    /** Null before authentication, and for anonymous callers of routes that allow them. */
     principal: Principal | null;
-    /** The JSON that `body` was read from, for the next master and for programs; null where nobody needs it. */
+    /** The JSON text of `body`, for resending and for programs. It is set only on repeatable routes. */
     bodyText: string | null;
   }
 }
@@ -57,12 +57,12 @@ export interface RouteContext extends Pick<DoorDependencies, 'senderOf' | 'local
   readonly backend: RestBackend;
   readonly metrics: RestMetrics;
   readonly nextMaster: NextMaster;
-  /** Of the listener that the routes belong to. */
+  /** The connection shares of the listener that serves these routes. */
   readonly shares: ConnectionShares;
   readonly clock: Clock;
   /** Null: this node serves no function URLs. */
   readonly functionUrlOf: (owner: Pick<Task, 'name' | 'tenant'>) => string | null;
-  /** Aborts when the server stops: what has no end of its own ends then. */
+  /** Aborts when the server stops, which ends open-ended responses such as event streams. */
   readonly stopping: AbortSignal;
 }
 
@@ -72,7 +72,7 @@ export const waitsWith =
   ({ query }: FastifyRequest): string | null =>
     ['0', 'false'].includes(String((query as Record<string, unknown>)[parameter] ?? false)) ? null : subject;
 
-/** Aborts when the client hangs up before it was answered. */
+/** Returns a signal that aborts if the client disconnects before the response is complete. */
 export function clientSignal(reply: FastifyReply): AbortSignal {
   const controller = new AbortController();
   reply.raw.once('close', () => {
@@ -81,7 +81,7 @@ export function clientSignal(reply: FastifyReply): AbortSignal {
   return controller.signal;
 }
 
-/** The client's Idempotency-Key, checked; null without one. */
+/** Validates and returns the request's Idempotency-Key. Null if it has none. */
 export function idempotencyKey(request: FastifyRequest): string | null {
   const key = request.headers['idempotency-key'];
   if (key === undefined) return null;
@@ -89,7 +89,7 @@ export function idempotencyKey(request: FastifyRequest): string | null {
   throw new ApiError('BAD_REQUEST', 'Idempotency-Key must be 1 to 255 printable ASCII characters');
 }
 
-/** How long it waits that would rather hear soon than of the end (RFC 7240), ms; null: until the end. */
+/** The wait in ms that `Prefer: respond-async` requests (RFC 7240). Null means wait until the run has finished. */
 export function patienceOf({ headers }: FastifyRequest): number | null {
   const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
   if (!preferences.includes('respond-async')) return null;

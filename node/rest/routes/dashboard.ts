@@ -1,6 +1,6 @@
 /**
- * The dashboard: files that are the same for everybody and tell nothing of the cluster. Whoever opens the page is asked
- * for a token by the page, for a browser can't send one before.
+ * Serves the dashboard's static files. They contain no cluster data and need no token, because a browser cannot send
+ * one with the first request. The page itself asks the user for a token.
  */
 import type { FastifyReply } from 'fastify';
 import Type from 'typebox';
@@ -10,7 +10,7 @@ import type { App } from './context.ts';
 
 const INDEX = 'index.html';
 
-/** Nothing but what this node itself serves is loaded, run or asked, and no text can become a script. */
+/** The content security policy: load from and connect to this node only, and never evaluate text as script. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -32,10 +32,10 @@ const HEADERS = {
   'cross-origin-opener-policy': 'same-origin',
   'cross-origin-resource-policy': 'same-origin',
 };
-/** The name of each file but the index has a hash of its content. */
+/** Every file except the index has a content hash in its name, so it can be cached indefinitely. */
 const FOR_EVER = 'public, max-age=31536000, immutable';
 
-/** Browsers name the type when they open a page, and programs hardly ever. */
+/** Browsers request text/html when they open a page, and API clients almost never do. */
 const wantsPage = (accept: string | undefined): boolean => accept?.includes('text/html') ?? false;
 
 export function dashboardRoutes(app: App): void {
@@ -65,7 +65,7 @@ export function dashboardRoutes(app: App): void {
     config: page,
     schema: hidden,
     handler: async ({ url }, reply) =>
-      // Addresses in the page are relative to /ui, so that a proxy may serve it under a path of its own.
+      // The page's URLs are relative to /ui, so that a proxy can serve it under a path prefix.
       /^[^?]*\/(\?|$)/.test(url) ? reply.redirect('../ui') : serve(INDEX, reply),
   });
   app.route({

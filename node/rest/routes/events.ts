@@ -1,4 +1,4 @@
-/** What happens in the cluster, as it happens, from any node. */
+/** The cluster's event stream. Any node serves it. */
 import { pipeline, Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { isStillKnown, needsToken } from '../auth.ts';
@@ -13,7 +13,7 @@ const HEADERS = {
   'content-type': 'text/event-stream',
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',
-  // nginx would else keep events until it has a buffer full of them.
+  // Otherwise nginx holds events back until its buffer is full.
   'x-accel-buffering': 'no',
 };
 
@@ -50,7 +50,7 @@ export function eventRoutes(app: App, context: RouteContext): void {
       stopping.addEventListener('abort', end);
       if (stopping.aborted) end();
       const mayStay = () => isStillKnown(request, options, context);
-      // Written by hand, because the headers must go before there is an event.
+      // Bypass Fastify, because the headers must be sent before the first event.
       reply.hijack();
       reply.raw.writeHead(200, HEADERS);
       reply.raw.flushHeaders();
@@ -66,7 +66,7 @@ export function eventRoutes(app: App, context: RouteContext): void {
   });
 }
 
-/** Null: the client has no id yet. */
+/** Null if the client has not received an event id yet. */
 function lastEventId({ headers }: FastifyRequest): number | null {
   const id = headers['last-event-id'];
   if (id === undefined || id === '') return null;

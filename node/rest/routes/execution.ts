@@ -1,4 +1,4 @@
-/** The requests that run something: run, benchmark, submit. */
+/** Routes that start runs: run, benchmark and submit. */
 
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -44,7 +44,7 @@ import {
   waitsWith,
 } from './context.ts';
 
-/** What the schema can't say: bytes instead of characters, digits as a number. */
+/** Applies what the schema cannot express: length limits in bytes, and input sizes that are sent as strings. */
 function toRequest(
   body: Omit<RunBodyJson, 'max_slowdown' | 'secrets'>,
   request: FastifyRequest,
@@ -109,10 +109,10 @@ export function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
   return reply.code(202).header('location', status_url).send({ run_id: id, status_url, state });
 }
 
-/** Runs of a batch that are proposed in one turn of the event loop, and so share a commit. */
+/** This many runs of a batch are proposed in one turn of the event loop, so they share a commit. */
 const TOGETHER = 32;
 
-/** A key may be as long as there is room for. */
+/** The batch's key is hashed, because it may already have the maximum length. */
 const keyOfPart = (key: string, index: number): string =>
   `${createHash('sha256').update(key).digest('hex')} ${index}`;
 
@@ -274,7 +274,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
           });
         answers.push(...(await Promise.all(asked)));
       }
-      // Whoever asks again by the same key gets all, also those that were made.
+      // A retry with the same key returns all runs, including those that were already created.
       const lost = answers.find((answer) => !answer.ok && answer.error.code === 'NO_MASTER');
       if (lost !== undefined)
         throw noMaster(
@@ -293,8 +293,8 @@ export function executionRoutes(app: App, context: RouteContext): void {
   async function awaitEnd(id: string, seconds: number, request: FastifyRequest, reply: FastifyReply) {
     const answer = await backend.awaitRun(id, limitWait(request, seconds * 1000, clock), clientSignal(reply));
     if (answer.ok) return isTerminal(answer.value.run) ? presentRunDetail(answer.value) : null;
-    // The member that forwarded this asks the next master, by the same key. Anyone else is better served with the
-    // run's id than with a refusal: the run is committed.
+    // The member that forwarded this request resends it to the next master with the same key. A direct client gets the
+    // run's id instead of an error, because the run is committed.
     if (context.senderOf(request) !== null) throw failureToError(answer.error);
     return null;
   }

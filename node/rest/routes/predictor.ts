@@ -113,7 +113,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
         }),
       );
       if (query.format !== 'svg') return presentExplanation(explained);
-      // Opened by itself, a picture is a document: it may load and run nothing.
+      // An SVG that is opened directly is an active document, so forbid scripts and external resources.
       reply.headers({
         'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'",
         'x-content-type-options': 'nosniff',

@@ -129,7 +129,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       const { params, query } = request;
       await visibleRun(backend, request, params.run_id);
       const { stream = 'stdout' } = query;
-      // Nobody waits for the end of what isn't sent.
+      // A HEAD request has no body, so it must not wait for the run to finish.
       const follow = query.follow === true && request.method !== 'HEAD';
       const isFramed = request.headers.accept?.includes(FRAMES_TYPE) === true;
       const isTruncated = async (): Promise<boolean> =>
@@ -138,7 +138,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       const content = unwrap(
         await backend.output(params.run_id, stream, { follow, signal: clientSignal(reply) }),
       );
-      // Written by hand, because the headers must go before the first byte of a program that is still silent.
+      // Bypass Fastify, because the headers must be sent even if the program has written nothing yet.
       reply.hijack();
       reply.raw.writeHead(200, {
         'content-type': isFramed ? FRAMES_TYPE : 'application/octet-stream',

@@ -1,4 +1,4 @@
-/** Schedules: functions that are run by the clock. */
+/** Routes for cron schedules. */
 import type { FastifyRequest } from 'fastify';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { ApiError, unwrap } from '../errors.ts';
@@ -17,7 +17,7 @@ import type { App, RouteContext } from './context.ts';
 
 const tags = ['schedules'];
 
-/** They are told with the schedule, as JSON. */
+/** Rejects parameters that cannot be serialized again, because responses include them with the schedule. */
 function checkShowable(parameters: unknown): void {
   try {
     JSON.stringify(parameters);
@@ -27,7 +27,7 @@ function checkShowable(parameters: unknown): void {
 }
 
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {
-  /** Those that whoever asks may see. */
+  /** The schedules that the caller may see. */
   const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
     const reach = reachOf(request);
     return backend.schedules().filter(({ schedule }) => sees(reach, schedule));

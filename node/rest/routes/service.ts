@@ -1,4 +1,4 @@
-/** What any node answers by itself: health, metrics, the API's description and an index. */
+/** Routes that every node serves locally: health, metrics, the OpenAPI document and an index. */
 import Type from 'typebox';
 import { VERSION } from '../../lib/version.ts';
 import { needsToken } from '../auth.ts';

@@ -27,11 +27,11 @@ const unknownTask = (id: string) =>
   new ApiError('NOT_FOUND', `there is no task "${id}"; GET /tasks lists them`);
 
 export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteContext): void {
-  // A scope of its own: only here is a body not JSON.
+  // A separate Fastify scope, because this route takes a multipart form instead of JSON.
   app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
     await scope.register(fastifyMultipart);
-    // Left unread, so that the handler can say in its own words that it wants a form.
+    // Leave other content types unread, so that the handler can explain that it needs a form.
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
     scope.route({
       method: 'POST',
@@ -46,7 +46,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
         body: UploadForm,
         response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
       },
-      // The schema is for the document; the form is checked as it streams.
+      // The schema is only for the OpenAPI document. The form is validated while it streams.
       validatorCompiler: () => () => true,
       handler: async (request) => {
         const warnings: string[] = [];

@@ -1,4 +1,4 @@
-/** Tenants: who shares the cluster, what each may have and has. */
+/** Routes for tenants, their limits and their usage. */
 import type { Static } from 'typebox';
 import type { TenantLimits } from '../../../protocols/schema/tenant.ts';
 import { unwrap } from '../errors.ts';

@@ -1,4 +1,4 @@
-/** Tokens of both kinds, and the audit trail. */
+/** Routes for API tokens, join tokens and the audit trail. */
 import type { Static } from 'typebox';
 import type { TokenRequest } from '../../master/requests.ts';
 import { ApiError, unwrap } from '../errors.ts';
@@ -20,7 +20,7 @@ import type { App, RouteContext } from './context.ts';
 
 const tags = ['access'];
 const scope = 'admin';
-/** No cache on the way may keep a secret. */
+/** Responses that contain a secret must not be cached. */
 const NEVER_KEPT = { 'cache-control': 'no-store' };
 
 export function tokenRoutes(app: App, { backend }: RouteContext): void {

@@ -1,4 +1,4 @@
-/** Webhooks: who is told when runs are over. */
+/** Routes for webhooks, which are notified of finished runs. */
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
@@ -16,7 +16,7 @@ import { qualify, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['webhooks'];
-/** What runs on the cluster leaves it by them, and their addresses may be secrets. */
+/** Webhooks send run data out of the cluster, and their URLs may be secret. */
 const scope = 'operate';
 
 export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
@@ -89,7 +89,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
   });
 }
 
-/** What is written in front of the host would be shown to whoever lists webhooks. */
+/** Requires an HTTP(S) URL without credentials, which would be visible to anyone who can list webhooks. */
 function checkUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && /^https?:$/.test(url.protocol) && url.username === '' && url.password === '') return;

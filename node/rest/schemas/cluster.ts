@@ -59,7 +59,7 @@ export const WorkerList = Type.Object(
 
 const { load1, profilers, troubles, modelVersion: _, ...machineProperties } = machine;
 const { role, host, alive, drained, runs, lag } = MemberView.properties;
-/** What an API token is known by concerns nobody who reads. */
+/** The hash of a member's API token is not exposed. */
 const { apiToken: __, ...memberProperties } = Member.properties;
 
 const Domain = { ...jsonOf(DomainView), title: 'Domain' };
@@ -207,7 +207,7 @@ const workerExample: WorkerJson = {
   ],
 };
 
-/** What clients of the original read of a worker, in its words. */
+/** The field names that clients of the original API expect. */
 const originalsOf = ({ ways, free_ways }: WorkerJson) => ({ total_cache: ways, free_cache: free_ways });
 
 const ListedWorker = named('ListedWorker', {

@@ -90,7 +90,7 @@ const toSet = (changes: Changes = {}): Record<string, string> =>
 const toRemove = (changes: Changes = {}): string[] =>
   Object.keys(changes).filter((name) => changes[name] === null);
 
-/** In the order of their names. No error repeats a value. */
+/** Returns the secrets sorted by name. Errors never include a value. */
 function allSecrets(files?: Changes, variables?: Changes, plain?: Changes | null): Secret[] {
   const secret = Object.entries(toSet(variables)).map(([name, value]) => {
     const shown = `the secret variable ${JSON.stringify(name.slice(0, 64))}`;

@@ -1,4 +1,4 @@
-/** Events as JSON, and what can be asked of them. */
+/** The JSON schemas of events and event queries. */
 import Type, { type Static } from 'typebox';
 import { ClusterEvent, EVENT_TYPES, EventId } from '../../../protocols/schema/event.ts';
 import { FunctionName, name, RunId } from '../../../protocols/schema/fields.ts';

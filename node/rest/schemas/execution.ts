@@ -1,4 +1,4 @@
-/** The requests that run something, and their answers. */
+/** Request and response schemas of run, benchmark and submit. */
 
 import Type, { type Static } from 'typebox';
 import { Command, FunctionName, TaskId } from '../../../protocols/schema/fields.ts';

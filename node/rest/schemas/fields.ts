@@ -1,4 +1,4 @@
-/** The fields that several requests share, and what every route may answer when it refuses. */
+/** Shared request fields, and the error responses that any route can return. */
 import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema } from 'typebox';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
@@ -9,7 +9,7 @@ import { type ApiErrorCode, STATUS_OF } from '../errors.ts';
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../protocols/schema/option-kinds.ts';
 export { toNeeds } from '../../../protocols/schema/run-options.ts';
 
-/** An object that the document describes once, under this name; others with a `title` are as well. */
+/** An object schema with a title, which makes it a named component of the OpenAPI document. */
 export const named = <P extends TProperties>(title: string, properties: P) =>
   Type.Object(properties, { title });
 
@@ -43,7 +43,7 @@ export const MessageBody = (description: string, example: string) =>
     { title: 'Message', description, examples: [{ message: example }] },
   );
 
-/** An answer that is not JSON. */
+/** Describes a response that is not JSON. */
 export const RawBody = (mediaType: string, description: string, example: string) => ({
   description,
   content: { [mediaType]: { schema: Type.Unsafe<string | Readable>(Type.String()), example } },
@@ -117,11 +117,11 @@ function errorBody(status: number): TSchema {
   return { ...Refusal, description, ...headers, examples: [{ message, code }] };
 }
 
-/** Whatever is asked: a URL, a header or a body may be wrong also where none is needed. */
+/** Statuses that any route can return. Even a route without a body can be sent an invalid one. */
 const ANYWHERE = [400, 401, 403, 413, 415, 429, 500];
-/** Answers of a route that any node serves by itself, with its own beside. */
+/** The error responses of a locally served route, plus the given statuses. */
 export const localErrors = (...statuses: readonly number[]) => errors(...ANYWHERE, ...statuses);
-/** Answers of a route that only the master serves, with its own beside. */
+/** The error responses of a route that needs the master, plus the given statuses. */
 export const masterErrors = (...statuses: readonly number[]) => errors(...ANYWHERE, 503, ...statuses);
 
 const errors = (...statuses: readonly number[]): Record<number, TSchema> =>

@@ -1,8 +1,8 @@
-/** Lists that can grow are told in pages, newest first, each with the cursor of the next. */
+/** Cursor pagination for lists that can grow. Items are ordered newest first. */
 import Type from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
 
-/** Tells an item of a list: the last one of a page. */
+/** Identifies the last item of a page. */
 export interface Cursor {
   readonly id: string;
   readonly createdAtMs: number;
@@ -37,7 +37,7 @@ export const OptionalPageQuery = {
   ),
 };
 
-/** What each page has beside its items. */
+/** The fields that every page has besides its items. */
 export const pageProperties = {
   total: Type.Integer({ description: 'Total number of entries across all pages.' }),
   next: nullable(Type.String({ description: '`cursor` of the next page; null on the last page.' })),
@@ -61,8 +61,8 @@ function parseCursor(cursor: string): Cursor {
 }
 
 /**
- * The page that was asked for. Where the last item of the one before it is gone its time stands for it: items of the same
- * millisecond may come twice then, but none is left out.
+ * Returns the requested page. If the cursor's item was deleted, its timestamp is used instead: items of the same
+ * millisecond may then be repeated, but none is skipped.
  * @param all newest first
  */
 export function pageOf<T>(

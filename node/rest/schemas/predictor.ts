@@ -274,7 +274,7 @@ const explanationExample: ExplanationJson = {
   drift: null,
 };
 
-/** JSON, or a picture for who asks for it. */
+/** The response is JSON, or an SVG chart on request. */
 export const ExplanationAnswer = {
   description: 'The ways that a run would request now, and why. format=svg returns a chart.',
   content: {

@@ -15,7 +15,6 @@ import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
 const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
 
-/** What is meant where nobody says. */
 const DEFAULTS = { timezone: 'UTC', missed: 'once', overlap: 'allow' } as const;
 
 const bodyExample = {

@@ -1,4 +1,4 @@
-/** Secrets as they are handed in: `{"NAME": "base64"}`, in a JSON body or in a field of the upload's form. */
+/** Parses secrets, which are submitted as `{"NAME": "base64"}` in a JSON body or in a field of the upload form. */
 import Type from 'typebox';
 import { isValid } from '../../../protocols/schema/check.ts';
 import {
@@ -12,7 +12,7 @@ import {
 } from '../../../protocols/schema/secret.ts';
 import { ApiError } from '../errors.ts';
 
-/** The most characters that they can have as JSON, with room for white space. */
+/** The maximum size of the secrets as JSON, allowing for base64 and white space. */
 export const MAX_SECRETS_JSON_BYTES = 2 * MAX_SECRETS_BYTES;
 
 export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
@@ -23,7 +23,7 @@ export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
   examples: [{ DB_PASSWORD: 'aHVudGVyMg==' }],
 });
 
-/** Names only: nobody is shown more. */
+/** Responses contain only the names of secrets, never their values. */
 export const SecretNames = Type.Array(Type.String(), { description: 'Secret names.' });
 export const namesOf = (secrets: readonly { readonly name: string }[]): string[] =>
   secrets.map(({ name }) => name);
@@ -39,7 +39,7 @@ export function presentTaskSecrets(all: readonly { readonly name: string }[]): {
   };
 }
 
-/** In the order of their names. What is wrong is told by the name: what a secret holds is never repeated. */
+/** Returns the secrets sorted by name. Errors name a secret but never include its value. */
 export function toSecrets(field: Readonly<Record<string, string>> | undefined): Secret[] {
   const given = Object.entries(field ?? {});
   if (given.length > MAX_SECRETS)
@@ -52,13 +52,13 @@ export function toSecrets(field: Readonly<Record<string, string>> | undefined): 
   return secrets.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Of a form, where they are text. */
+/** Parses the JSON text of the form field. */
 export function parseSecrets(text: string): Secret[] {
   let field: unknown = null;
   try {
     field = JSON.parse(text.trim());
   } catch {
-    // Refused below: the parser's own words would repeat a piece of the text.
+    // Rejected below. The parser's own message would quote part of the text.
   }
   if (isValid(SecretsField, field)) return toSecrets(field);
   throw new ApiError(
@@ -75,7 +75,7 @@ function checkName(name: string): string {
 }
 
 function decode(name: string, text: string): Uint8Array {
-  // Before it is decoded: 3 bytes are 4 characters.
+  // Check the size before decoding. Base64 uses 4 characters for 3 bytes.
   if (text.length > Math.ceil(MAX_SECRET_BYTES / 3) * 4)
     throw new ApiError('TOO_LARGE', `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes`);
   const value = Buffer.from(text, 'base64');

@@ -1,4 +1,4 @@
-/** What a node says of itself, master or not. */
+/** A node's own health status, which needs no master. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
 import { LimitStatus } from '../../../protocols/schema/limits.ts';
@@ -51,7 +51,7 @@ const example: HealthJson = {
   uptime_seconds: 12.5,
 };
 
-/** For whoever asks without a token, such as a probe: nothing of the cluster or the machine. */
+/** The response to a caller without a token, such as a probe. It reveals nothing about the cluster or machine. */
 const BriefHealth = named('BriefHealth', { status: Health.properties.status });
 const briefExample = { status: 'ok' };
 
@@ -127,7 +127,7 @@ function judge({
   consensus,
 }: ReturnType<RestBackend['localHealth']>): Pick<HealthJson, 'status' | 'message'> {
   if (removed !== null) return { status: 'removed', message: removed };
-  // Before the master: a voter without room for its log may be why there is none.
+  // Report a full disk first, because it may be the reason why there is no master.
   if (room?.isLow === true) return { status: 'disk_full', message: troubles[0] ?? null };
   if (consensus.leader === null) return { status: 'no_master', message: NO_MASTER_YET };
   return { status: 'ok', message: null };

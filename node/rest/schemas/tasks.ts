@@ -178,7 +178,7 @@ const presentProfile = ({
 export const meanOrNull = (values: readonly number[]): number | null =>
   values.length === 0 ? null : mean(values);
 
-/** Standard deviation of the sample; null below two. */
+/** The sample standard deviation. Null for fewer than two values. */
 function spread(values: readonly number[]): number | null {
   const centre = meanOrNull(values);
   if (centre === null || values.length < 2) return null;
@@ -330,7 +330,7 @@ export const DeletedTask = Type.Object(
   },
 );
 
-/** The mean time with the most ways, for people. */
+/** Formats the mean time of the point with the most ways. */
 export function presentBestTime(profile: Profile): string {
   const best = profile.points.reduce<Profile['points'][number] | undefined>(
     (most, point) => (most === undefined || point.ways > most.ways ? point : most),

@@ -20,7 +20,7 @@ const MINUTE = 60;
 const DAY = 86_400;
 const TEN_YEARS = 3_650 * DAY;
 
-/** How long a token holds, seconds, where nobody says. */
+/** The default lifetime of a token, in seconds. */
 export const DEFAULT_TTL = { api: 90 * DAY, join: DAY } as const;
 
 const { id, scope, createdAtMs, createdBy, expiresAtMs, revokedAtMs } = ApiToken.properties;
@@ -210,7 +210,7 @@ export function presentAudit(entries: readonly AuditEntry[], query: Static<typeo
   return { entries: items.map(({ entry }) => toJson(entry)), ...page };
 }
 
-/** Entries have no id: those of a millisecond are counted, from the oldest on, which never changes. */
+/** Audit entries have no id, so those of one millisecond are numbered from the oldest, which is stable. */
 function numbered(entries: readonly AuditEntry[]) {
   const counts = new Map<number, number>();
   return entries

@@ -1,4 +1,4 @@
-/** Variables of a task as REST takes and tells them: `{"NAME": "value"}`. */
+/** A task's environment variables in REST: `{"NAME": "value"}`. */
 import Type from 'typebox';
 import { isValid } from '../../../protocols/schema/check.ts';
 import {
@@ -19,7 +19,7 @@ export const VariablesField = Type.Unsafe<Readonly<Record<string, string>>>({
 export const presentVariables = (variables: readonly Variable[] = []): Readonly<Record<string, string>> =>
   Object.fromEntries(variables.map(({ name, value }) => [name, value]));
 
-/** Of a form, where they are text. */
+/** Parses the JSON text of the form field. */
 export function parseVariables(text: string): readonly Variable[] {
   const variables: unknown = readObject(text)?.map(([name, value]) => ({ name, value }));
   if (isValid(Variables, variables) && Buffer.byteLength(text) <= MAX_VARIABLES_BYTES)

@@ -1,4 +1,4 @@
-/** Webhooks as JSON, and what they are sent. */
+/** The JSON schemas of webhooks and of their payloads. */
 
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
@@ -87,7 +87,7 @@ export const toWebhookRequest = (
   ...(tenant !== null && { tenant }),
 });
 
-/** What a webhook is sent of a run that is over. */
+/** The webhook payload for a finished run. */
 export const presentEvent = (run: Run, functionName: string | null): string =>
   JSON.stringify({
     type: `run.${run.state}`,

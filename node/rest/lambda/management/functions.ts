@@ -171,7 +171,7 @@ async function updateConfiguration(call: Call): Promise<object> {
 
 async function publish(call: Call): Promise<object> {
   const { CodeSha256, Description: description, RevisionId: revisionId } = parse(PublishVersion, call.body);
-  // That of an image is hexadecimal already.
+  // An image's digest is already hexadecimal.
   const sha256 =
     CodeSha256 === undefined || CodeSha256.length === 64
       ? CodeSha256

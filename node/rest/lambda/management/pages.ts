@@ -2,7 +2,7 @@
 import { ApiError } from '../../errors.ts';
 import { malformed } from './operation.ts';
 
-/** Lambda returns no more, whatever MaxItems says. */
+/** Lambda's maximum page size, regardless of MaxItems. */
 const PAGE_ITEMS = 50;
 const MAX_ITEMS = 10_000;
 const PREFIX = 'after ';

@@ -76,7 +76,7 @@ async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: 
   const { backend, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;
   const isMaster = (await nextMaster.known(reply)).kind === 'self';
-  // A deposed master would answer from old tables. That also holds for refusals and for changes that change nothing.
+  // A deposed master would respond from stale state, which is wrong even for refusals and no-op changes.
   if (isMaster && (await backend.leads())) return false;
   if (senderOf(request) !== null || (isMaster && !isRead(request.method)))
     throw noMaster('this node is no longer the master; try again');
