@@ -3,7 +3,7 @@ import Type, { type Static } from 'typebox';
 import { RunId } from '../../../protocols/schema/fields.ts';
 import { unwrap } from '../errors.ts';
 import { masterErrors, Refusal } from '../schemas/fields.ts';
-import { Result } from '../schemas/runs.ts';
+import { Result } from '../schemas/run-result.ts';
 import { type Reach, reachOf, sees } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { missingRun } from './runs.ts';

@@ -29,8 +29,9 @@ import {
 } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
 import { toFiles } from '../schemas/files.ts';
+import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { toRunOptions } from '../schemas/run-options.ts';
-import { presentResult, presentRunDetail, RunDetail } from '../schemas/runs.ts';
+import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { type Reach, reachOf } from '../tenancy.ts';

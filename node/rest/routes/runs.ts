@@ -11,15 +11,8 @@ import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
 import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
-import {
-  OutputQuery,
-  presentRunDetail,
-  presentRuns,
-  RunDetail,
-  RunList,
-  RunParams,
-  RunQuery,
-} from '../schemas/runs.ts';
+import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
+import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
 import { qualify, type Reach, reachOf, sees } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';

@@ -5,7 +5,7 @@ import { nullable, whole } from '../../../protocols/schema/fields.ts';
 import { type ArrayView, runIdOf } from '../../arrays/view.ts';
 import type { RunView } from '../backend.ts';
 import { PageQuery } from './pages.ts';
-import { presentResult, Result } from './runs.ts';
+import { presentResult, Result } from './run-result.ts';
 
 const State = Type.Enum([...ITEM_STATES], { 'x-expected': `one of ${ITEM_STATES.join(', ')}` });
 

@@ -6,7 +6,7 @@ import { PROFILERS } from '../../../protocols/schema/task.ts';
 import { InputSizeField, MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';
-import { Result, resultExample } from './runs.ts';
+import { Result, resultExample } from './run-result.ts';
 import { SecretsField } from './secrets.ts';
 
 const { state } = Result.properties;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { describeExplanation } from '../../../cli/model-view.ts';
 import { describeChoice } from '../../../cli/run-result.ts';
 import { drawExplanation, presentExplanation } from '../../../node/rest/schemas/predictor.ts';
-import { presentRunDetail } from '../../../node/rest/schemas/runs.ts';
+import { presentRunDetail } from '../../../node/rest/schemas/run-detail.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Enforcement, RunSpec } from '../../../protocols/schema/run.ts';
 import { resultOf, specOf } from '../../builders/nouns.ts';
