@@ -5,7 +5,7 @@ import { VERSION } from '../lib/version.ts';
 import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
 import { createRestServer } from '../rest/server.ts';
 import type { TlsFiles } from '../rest/tls.ts';
-import { DaemonBackend } from '../service/backend.ts';
+import { createBackend } from '../service/backend.ts';
 import { invite } from '../service/invitation.ts';
 import { TokenAuthenticator } from '../service/token-auth.ts';
 import type { ClusterParts } from './cluster.ts';
@@ -43,7 +43,7 @@ export function createApi(
     { self: mesh.id, name: config.name, apiToken },
     { ...common, mayLag },
   );
-  const backend: DaemonBackend = new DaemonBackend(identity, {
+  const backend = createBackend(identity, {
     ...common,
     authenticator,
     history,

@@ -1,0 +1,34 @@
+/** Administration of the cluster: members, leadership and backups. */
+
+import type { Member } from '../../../protocols/schema/member.ts';
+import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ClusterView } from '../../../protocols/schema/views.ts';
+import type { RestBackend } from '../../rest/backend.ts';
+import { openBackup } from '../backup.ts';
+import { viewCluster } from '../cluster-view.ts';
+import { setLogLevel } from '../log-level.ts';
+import type { BackendDependencies } from './dependencies.ts';
+import type { MasterAccess } from './master-access.ts';
+
+type ClusterBackend = Pick<
+  RestBackend,
+  'cluster' | 'addWorker' | 'removeWorker' | 'drainWorker' | 'setLogLevel' | 'transferMaster' | 'backUp'
+>;
+
+export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
+  return {
+    cluster(): ClusterView {
+      return viewCluster(deps);
+    },
+
+    addWorker(host: string): Promise<Answer<Member>> {
+      return access.run(() => deps.invite(host));
+    },
+
+    removeWorker: (id) => access.run((master) => master.remove(id)),
+    drainWorker: (id, drained) => access.run((master) => master.drain(id, drained)),
+    setLogLevel: (id, level) => access.run(() => setLogLevel(id, level, deps)),
+    transferMaster: (to) => access.run(async (master) => master.leaderTransfer.begin(to)),
+    backUp: () => access.run(async () => succeed(openBackup(deps))),
+  };
+}

@@ -1,0 +1,64 @@
+/** What the REST backend uses of the rest of the daemon. */
+
+import type { ModelHost } from '../../../predictor/model-host.ts';
+import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import type { Member } from '../../../protocols/schema/member.ts';
+import type { Answer } from '../../../protocols/schema/outcome.ts';
+import type { Consensus } from '../../consensus/types.ts';
+import type { Room } from '../../disk/reserve.ts';
+import type { RunHistory } from '../../history/run-history.ts';
+import type { DirectInvocations } from '../../invoke/types.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { Signal } from '../../lib/signal.ts';
+import type { Master } from '../../master/master.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import type { EventFeed } from '../../rest/backend.ts';
+import type { StateStore } from '../../state/state-store.ts';
+import type { ApplyResult } from '../../state/types.ts';
+import type { BlobKeeper } from '../../store/blob-keeper.ts';
+import type { BackupDependencies } from '../backup.ts';
+import type { ClusterViewDependencies } from '../cluster-view.ts';
+import type { RunWatch } from '../run-watch.ts';
+import type { TokenAuthenticator } from '../token-auth.ts';
+
+export interface BackendOptions {
+  readonly name: string;
+  readonly version: string;
+}
+
+export interface BackendDependencies extends ClusterViewDependencies, Pick<BackupDependencies, 'logger'> {
+  readonly master: () => Master | null;
+  /** Raised when this node becomes master or stops being master. It may also be raised for other reasons. */
+  readonly changed: Pick<Signal, 'on'>;
+  readonly consensus: Pick<
+    Consensus<ApplyResult>,
+    'status' | 'onChange' | 'objections' | 'confirmLeadership'
+  >;
+  readonly stateStore: StateStore;
+  readonly history: RunHistory;
+  readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins' | 'openHttp' | 'join' | 'call'>;
+  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly keeper: BlobKeeper;
+  readonly watch: RunWatch;
+  readonly events: EventFeed;
+  readonly invoker: DirectInvocations;
+  readonly host: ModelHost;
+  readonly authenticator: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
+  readonly isRemoved: () => boolean;
+  /** Upper bound on how far the local state lags behind the committed log, or null if that is unknown. */
+  readonly staleMs: () => number | null;
+  /** Describes the graceful shutdown while it is in progress. Otherwise null. */
+  readonly shutdown: () => string | null;
+  /** Health warnings for the operator of this node. */
+  readonly troubles: () => readonly string[];
+  readonly limits?: () => LimitStatus | null;
+  /** Free space on the node's disk, or null until it has been measured. */
+  readonly room: () => Room | null;
+  /** Numbers of cold and warm starts on this node. */
+  readonly starts: () => Readonly<Record<'cold' | 'warm', number>>;
+  /** How this node enforces cache partitions. */
+  readonly enforcement: () => string;
+  readonly invite: (host: string) => Promise<Answer<Member>>;
+  readonly clock: Clock;
+}
