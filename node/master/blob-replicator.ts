@@ -1,6 +1,6 @@
 /**
- * Puts a file that lies on this node's shelf onto the disks of a majority of the voters: only then may what
- * refers to it be committed. The other voters fetch it by themselves (`node/store/blob-keeper.ts`).
+ * Copies a local blob to the disks of a majority of the voters. A command that refers to a blob may be proposed only
+ * after that. The remaining voters fetch the blob in the background.
  */
 
 import { type Answer, fail } from '../../protocols/schema/outcome.ts';
@@ -23,7 +23,7 @@ export class BlobReplicator {
     this.#deps = dependencies;
   }
 
-  /** Resolves as soon as a majority has it; the pushes still under way go on. */
+  /** Resolves as soon as a majority has the blob. The remaining pushes continue. */
   async replicate(sha256: string): Promise<Answer<void>> {
     const { voters } = this.#deps.configuration();
     const outcome = await storeOnMajority({ voters, self: this.#deps.self }, (voter) =>
@@ -37,7 +37,7 @@ export class BlobReplicator {
     });
   }
 
-  /** Null once it is there, or why it isn't. */
+  /** Returns null once the voter has the blob, or else the reason. */
   async #push(voter: NodeId, sha256: string): Promise<string | null> {
     const outcome = await this.#deps.pushBlob(voter, sha256);
     if (outcome.ok) return null;

@@ -1,6 +1,7 @@
 /**
- * The master: exists only while this node leads and is ready. Everything that it knows it derives from the
- * tables and from what it is told, so that the next master starts from the same.
+ * Builds and wires the master's services, which is why the file is long. A master exists only while this node is the
+ * ready leader. It derives all its state from the replicated state and from nodes' reports, so that the next master
+ * can do the same.
  */
 
 import { generosity } from '../../predictor/choose-ways.ts';
@@ -92,13 +93,13 @@ export interface MasterDependencies
   readonly shelf: FileShelf;
   readonly bundles: Bundles;
   readonly images: Images;
-  /** Of the cluster, that this node holds. */
+  /** The cluster keys that this node holds. */
   readonly keys: KeyRing;
   readonly host: ModelHost;
   readonly ownToken: FoundingTokenDependencies['ownToken'];
   /** Waits for a run to end. */
   readonly watch: { finished(runId: string, signal: AbortSignal): Promise<Answer<Run>> };
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
   readonly clock: Clock;
   readonly random: Random;
@@ -160,7 +161,7 @@ export class Master {
     const replicate = replicator.replicate.bind(replicator);
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
-    // Of this master, though its node may lead again later: what is left of it then must not speak for the next.
+    // The term is fixed at construction. If this node leads again, leftover work must not use the new term.
     const own = consensus.status().term;
     const term = (): number => own;
     const vault = new SecretService({ ...dependencies, self: mesh.id, configuration, term, call, propose });
@@ -317,7 +318,9 @@ export class Master {
     this.#traces?.stop();
   }
 
-  /** For who follows events; nothing depends on it. Of a cluster that is being founded nobody was master before. */
+  /**
+   * Commits an informational event about the new master. A cluster that is being founded has no change to announce.
+   */
   #announce(): void {
     const { clock, consensus, mesh, stateStore } = this.#deps;
     if (stateStore.member(mesh.id) === undefined) return;
@@ -329,7 +332,7 @@ export class Master {
     return generosity(this.scheduler.freeWays());
   }
 
-  /** What other members (and this node itself) tell or ask the master. */
+  /** Handles a control request from a member, which may be this node. */
   async control(from: NodeId, request: ControlRequest): Promise<ControlResponse> {
     switch (request.type) {
       case 'admit':
@@ -351,14 +354,14 @@ export class Master {
     }
   }
 
-  /** Before it is done: what can't be recorded isn't done. */
+  /** Call it before the audited action, and skip the action if recording fails. */
   async record(deed: Deed): Promise<Answer<void>> {
     const entry = { ...deed, atMs: this.#deps.clock.nowMs() };
     const outcome = await this.#propose({ type: 'audit', entry });
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }
 
-  /** Tells also which join tokens were revoked with it. */
+  /** Removes a member, and returns the join tokens that were revoked with it. */
   async remove(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>> {
     const member = this.#deps.stateStore.member(id);
     if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
@@ -376,10 +379,10 @@ export class Master {
     return succeed({ revokedTokens: revoked.map((token) => token.id) });
   }
 
-  /** Once it resolves no run comes to a drained node any more. */
+  /** Once this resolves, no further run is assigned to a drained node. */
   async drain(id: string, drained: boolean): Promise<Answer<void>> {
     const command = { type: 'member-drain', id, drained, atMs: this.#deps.clock.nowMs() } as const;
-    // Placements that were proposed before the first was applied come before the second.
+    // The second commit is a barrier: placements that were proposed before the first was applied precede it.
     for (let round = 0; round < 2; round += 1) {
       const outcome = await this.#propose(command);
       if (!outcome.ok) return unavailable(outcome.error);

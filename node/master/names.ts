@@ -30,7 +30,7 @@ export function resolveFunction(
   );
 }
 
-/** Resolves the version for one run. For an alias with a canary, each call draws anew. */
+/** Resolves the version for one run. For an alias with a canary, each call makes a new random draw. */
 export function drawFunction(
   stateStore: Pick<StateStore, 'taskNamed' | 'aliasNamed' | 'task'>,
   wanted: QualifiedName,

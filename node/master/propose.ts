@@ -1,4 +1,4 @@
-/** Proposals as the master's parts make them: commands in, the outcome of their application out. */
+/** Encodes and proposes the master's commands, and maps failed proposals to API errors. */
 
 import type { Command } from '../../protocols/schema/command.ts';
 import { type ApiFailure, fail, type Outcome } from '../../protocols/schema/outcome.ts';
@@ -8,9 +8,9 @@ import type { Logger } from '../lib/ports.ts';
 import { encodeCommand } from '../state/commands.ts';
 import type { ApplyResult } from '../state/types.ts';
 
-/** `INVALID`: its schema refuses the command, so it never comes to the log; `reason` says why. */
+/** `INVALID` means that the command violates its schema, and so never reaches the log. */
 export type ProposeFailure = ProposalFailure | { readonly code: 'INVALID'; readonly reason: string };
-/** Never rejects because of what is in the command: a part of it may be another node's word. */
+/** An invalid command is a failure and not a rejection, because its content may come from another node. */
 export type Propose = (command: Command) => Promise<Outcome<ApplyResult, ProposeFailure>>;
 
 export function proposeTo(
@@ -31,7 +31,7 @@ export function proposeTo(
   };
 }
 
-/** What a client is told when a proposal was not, or perhaps not, committed. */
+/** The API error for a proposal that was not committed, or whose outcome is unknown. */
 export function unavailable(failure: ProposeFailure): { readonly ok: false; readonly error: ApiFailure } {
   const retryAfterSeconds = 1;
   switch (failure.code) {

@@ -1,12 +1,12 @@
-/** What must lie on the disks of a majority of the voters before the log may speak of it. */
+/** Stores data on a majority of the voters, which must happen before a log entry refers to it. */
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { quorum } from '../consensus/configuration.ts';
 import type { NodeId } from '../consensus/types.ts';
 
 /**
- * Resolves as soon as a majority has it, this node among them; the pushes still under way go on. Failure: why it can't
- * be a majority any more.
- * @param push null once it is there, or why it isn't
+ * Resolves as soon as a majority has the data, counting this node. The remaining pushes continue. It fails once a
+ * majority has become impossible.
+ * @param push returns null once the voter has the data, or else the reason
  */
 export function storeOnMajority(
   { voters, self }: { readonly voters: readonly NodeId[]; readonly self: NodeId },

@@ -1,4 +1,4 @@
-/** What the master is asked for, whoever asks: REST's bodies as plain data. */
+/** The requests that the master's services accept, as plain data that is independent of REST. */
 
 import type { Readable } from 'node:stream';
 import type { Needs } from '../../protocols/schema/fields.ts';
@@ -18,27 +18,27 @@ export interface UploadFields {
   readonly name: string | null;
   readonly command: string | null;
   readonly secrets: readonly Secret[];
-  /** What is started of an archive; null: the file is none, or shall stay one. */
+  /** The file to start inside an archive; null if the upload is not an archive, or should stay packed. */
   readonly entry: string | null;
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly environment: readonly Variable[];
-  /** Processes that are to stand ready for it. */
+  /** The number of pre-warmed processes. */
   readonly warm: number;
-  /** Of each of its runs. Absent: a CPU. */
+  /** The resources of each run. The default is one CPU. */
   readonly needs?: Needs;
-  /** Runs of its function at a time. Absent: as many as before. */
+  /** The function's concurrency limit. If absent, the limit stays unchanged. */
   readonly maxRunning?: number;
   readonly settings?: FunctionSettings;
 }
 
 export interface Upload {
   readonly fileName: string;
-  /** Whose it is. Absent: the default one. */
+  /** The owner. If absent, it is the default tenant. */
   readonly tenant?: string;
   readonly content: Readable;
   /**
-   * The form's other fields. A client may send them after the file, so they are known only once `content` has ended:
-   * called before that, it throws. `name` is the function name; null: the file name without its extension.
+   * The form's other fields. A client may send them after the file, so this throws until `content` has ended. `name`
+   * is the function name, and null means the file name without its extension.
    */
   readonly fields: () => UploadFields;
   readonly onWarning?: (message: string) => void;
@@ -46,27 +46,27 @@ export interface Upload {
 
 export interface ExecuteRequest extends Omit<CallRequest, 'after'> {
   readonly taskId: string;
-  /** The task must be of this tenant, or of a part of it. Null or absent: of any. */
+  /** The task must belong to this tenant or one of its sub-tenants. Null or absent allows any tenant. */
   readonly within?: string | null;
   readonly timeLimitMs: number | null;
   readonly idempotencyKey: string | null;
-  /** Absent: it belongs to no trace. */
+  /** Absent if the request is not part of a trace. */
   readonly traceparent?: TraceParent;
 }
 
 export interface RunRequest extends ExecuteRequest, Pick<RunOptions, 'race'> {
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly secrets: readonly Secret[];
-  /** How much slower than with the full cache it may be, 1 or more; null: the default. */
+  /** The allowed slowdown relative to the full cache, at least 1; null means the function's setting or best effort. */
   readonly maxSlowdown: number | null;
-  /** Whether to run it with an equal share of a cache where nothing is known of what it needs. @default false */
+  /** Whether a task with unknown cache needs runs anyway, with an equal share of the cache. @default false */
   readonly unmeasured?: boolean;
 }
 
-/** Its runs are many, so no key stands for them. */
+/** A benchmark creates many runs, so its idempotency key is not used. */
 export interface BenchmarkRequest extends ExecuteRequest {
   readonly profiler: ProfilerName | 'auto';
-  /** That it may take, 2 or more; null: as many as it takes to know the curve. */
+  /** The maximum number of executions, at least 2; null means as many as the curve needs. */
   readonly executions: number | null;
 }
 
@@ -80,14 +80,14 @@ export interface SubmitRequest
   readonly taskId?: string;
   /** The run id and position of an array item. */
   readonly item?: Required<Pick<RunSpec, 'id' | 'array'>>;
-  /** Whose function it is. Absent: the default one. */
+  /** The function's tenant. If absent, it is the default tenant. */
   readonly tenant?: string;
-  /** Runs that it comes after must be of this tenant, or of a part of it. Absent: of any. */
+  /** Parent runs must belong to this tenant or one of its sub-tenants. If absent, any tenant is allowed. */
   readonly within?: string;
   readonly functionName: string;
-  /** Valid JSON, as it was written; null: none. */
+  /** Valid JSON, exactly as the client wrote it; null if there are no parameters. */
   readonly parameters: string | null;
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly secrets: readonly Secret[];
   readonly maxSlowdown: number | null;
   readonly idempotencyKey: string | null;
@@ -98,13 +98,13 @@ export interface SubmitRequest
 export type ScheduleRequest = Omit<Schedule, 'id' | 'createdAtMs' | 'createdBy' | 'tenantScoped'>;
 
 export type WebhookRequest = Pick<Webhook, 'name' | 'url' | 'functionName' | 'tenant'> & {
-  /** What its events are signed by. */
+  /** The key that signs the webhook's events. */
   readonly secret: Uint8Array;
 };
 
 export interface ExplainRequest {
   readonly task: { readonly id: string } | QualifiedName;
-  /** As of `ExecuteRequest`. */
+  /** See `ExecuteRequest.within`. */
   readonly within: string | null;
   readonly inputSize: number;
   readonly maxSlowdown: number | null;
@@ -112,13 +112,13 @@ export interface ExplainRequest {
 
 export type TokenRequest = {
   readonly name: string;
-  /** How long it holds; null: until it is revoked. */
+  /** The token's lifetime; null means until it is revoked. */
   readonly ttlMs: number | null;
-} /** `tenant`: whose things alone its bearer may touch. Absent: everybody's. */ & (
+} /** `tenant` restricts the token to one tenant. If absent, it covers all. */ & (
   | { readonly kind: 'api'; readonly scope: Scope; readonly tenant?: string; readonly aws?: true }
-  /** `uses`: how many nodes it may let in; null: any number. */
+  /** `uses` is the number of nodes that the token may admit; null means unlimited. */
   | { readonly kind: 'join'; readonly role: MemberRole; readonly uses: number | null }
 );
 
-/** What somebody is about to do. */
+/** An action that is about to be performed, for the audit trail. */
 export type Deed = Omit<AuditEntry, 'atMs'>;

@@ -1,12 +1,12 @@
 /**
- * Indexes of the runs that aren't over: how many wait, and what is lent. They follow the runs table step by step, since
- * nothing that is done for a run may take the longer the more runs there are.
+ * Indexes of the unfinished runs: the number that are queued, and the resources that are allocated. They are updated
+ * incrementally, so that the cost of a run does not grow with the number of runs.
  */
 import { isPlaced, type Run } from '../../protocols/schema/run.ts';
 import { holderOf, LentWays } from './lent-ways.ts';
 
 export class ActiveRuns {
-  /** In the order of their creation. */
+  /** Oldest first. */
   readonly #runs = new Map<string, Run>();
   readonly #lent = new LentWays();
   #waiting = 0;
@@ -23,12 +23,12 @@ export class ActiveRuns {
     return this.#lent;
   }
 
-  /** In the order of their creation. */
+  /** Oldest first. */
   all(): readonly Run[] {
     return [...this.#runs.values()];
   }
 
-  /** A new run, or what became of one. */
+  /** Adds or updates a run. */
   put(run: Run): void {
     this.#count(this.#runs.get(run.spec.id), false);
     this.#runs.set(run.spec.id, run);

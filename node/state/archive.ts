@@ -47,7 +47,7 @@ export class ArchiveTable implements Table {
     return this.#segments.length === 0 && this.#expired.size === 0 && this.pinned.size === 0;
   }
 
-  /** The tenant of an expired run. Ask only after the run was not found, because hashes can collide. */
+  /** The tenant of an expired run. Call it only after the run was not found, because hashes can collide. */
   expiredIn(runId: string): string | null {
     const hash = hashOf(runId);
     for (const [tenant, lists] of this.#expired) if (lists.some((list) => hasHash(list, hash))) return tenant;
@@ -80,7 +80,7 @@ export class ArchiveTable implements Table {
     else this.#expiredOf(row.tenant).push(row.ids);
   }
 
-  /** Lists segments, but not the blobs of the runs in them: `BlobKeeper` reads those from disk. */
+  /** Lists segments, but not the blobs of the runs in them, which blob synchronization reads from disk. */
   *blobs(): Iterable<BlobRef> {
     yield* this.#segments;
     for (const run of this.pinned.values()) yield* runBlobs(run);

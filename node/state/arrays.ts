@@ -183,7 +183,7 @@ function addChunk(array: Entry, chunk: ArrayChunk): void {
   array.itemBytes += bytesOf(chunk.items);
 }
 
-/** Nothing is left to retry. */
+/** Drops the parameters and secrets of a successful array, which has nothing left to retry. */
 function dropInputs(array: Entry): void {
   const { spec } = array.header;
   const range = spec.range && { ...spec.range, parameters: '{}' };

@@ -1,4 +1,4 @@
-/** Who did what: the latest entries, of a bounded number. */
+/** The audit trail: a bounded list of the latest entries. */
 
 import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { RowOf } from './image.ts';
@@ -8,7 +8,7 @@ export const KEPT_AUDIT_ENTRIES = 10_000;
 
 export class AuditTrail implements Table {
   readonly rowTypes = ['audit'] as const;
-  /** Oldest first, from `#first` on; what stands before it is forgotten. */
+  /** Oldest first. Entries before `#first` have expired. */
   #entries: AuditEntry[] = [];
   #first = 0;
 

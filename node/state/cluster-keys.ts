@@ -1,4 +1,4 @@
-/** Which key secrets are sealed under: its id only. A member that was removed has had it, so a new one is due then. */
+/** The id of the key that seals secrets. Removing a member makes a rotation due, because that member knows the key. */
 
 import type { KeyId, SealedSecret } from '../../protocols/schema/secret.ts';
 import type { RowOf } from './image.ts';
@@ -8,15 +8,15 @@ export class ClusterKeyTable implements Table {
   readonly rowTypes = ['cluster-key'] as const;
   #current: KeyId | null = null;
   #removals = 0;
-  /** Of the removals, those before the current key was made. */
+  /** The number of removals that preceded the creation of the current key. */
   #covered = 0;
 
-  /** Null: nobody has handed in a secret yet. */
+  /** Null until the first secret is submitted. */
   get current(): KeyId | null {
     return this.#current;
   }
 
-  /** Members that were ever removed. */
+  /** The total number of member removals. */
   get removals(): number {
     return this.#removals;
   }
@@ -26,7 +26,7 @@ export class ClusterKeyTable implements Table {
     return this.#current !== null && this.#removals === this.#covered;
   }
 
-  /** False for a key that was made before the last removal: who was removed may have had it. */
+  /** Rejects a key that was created before the last removal, because the removed member may know it. */
   put(id: KeyId, removals: number): boolean {
     if (removals !== this.#removals) return false;
     this.#current = id;
@@ -38,7 +38,7 @@ export class ClusterKeyTable implements Table {
     this.#removals += 1;
   }
 
-  /** False for what was sealed under a key that is no longer the one, or soon won't be. */
+  /** Rejects secrets that are sealed under an old key, or under one that is due for rotation. */
   accepts(secrets: readonly SealedSecret[]): boolean {
     return secrets.every(({ sealed }) => sealed?.keyId === this.#current && this.isFresh);
   }

@@ -1,16 +1,16 @@
 /**
- * Commands as the bytes of log entries: one byte of format version, then CBOR. A change of the format takes the next
- * version and goes on reading the old ones, for logs outlive programs.
+ * Encodes commands as log entries: one byte of format version, then CBOR. A format change must take the next version
+ * and keep reading the old ones, because logs outlive releases.
  */
 import { check } from '../../protocols/schema/check.ts';
 import { Command } from '../../protocols/schema/command.ts';
 import { decode, decodeAny, encode } from '../../protocols/wire/codec.ts';
 import { WireError } from '../../protocols/wire/error.ts';
 
-/** Entries of formats 1 and 2 go by rule 1 of `protocols/schema/change.ts`. */
+/** Entries of formats 1 and 2 are applied with rule 1 of `protocols/schema/change.ts`. */
 const FORMAT = 2;
 
-/** @throws WireError MALFORMED for a command that its schema refuses: it must not get into the log */
+/** @throws WireError MALFORMED if the command violates its schema, so that it never reaches the log */
 export function encodeCommand(command: Command): Uint8Array {
   const body = encode(Command, command);
   const bytes = new Uint8Array(1 + body.length);
@@ -20,8 +20,8 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /**
- * Null for bytes that are no command of this version: nodes of one version refuse such an entry alike. A newer version
- * applies what an older one refuses, so a format or a bound is raised only after every member can read it.
+ * Returns null for bytes that this release cannot decode. All nodes of one release reject such an entry alike, but a
+ * newer release might apply it. A format or a bound may therefore be raised only after every member can read it.
  */
 export function decodeCommand(data: Uint8Array): Command | null {
   const body = data.subarray(1);
@@ -36,7 +36,7 @@ export function decodeCommand(data: Uint8Array): Command | null {
   }
 }
 
-/** What format 2 knows beyond format 1, as it was then: members of an address only, and no secrets. */
+/** Upgrades a format 1 command with the fields that format 2 added: member rights, removal times and secrets. */
 export function fromFormat1(command: unknown): unknown {
   if (!isRecord(command)) return command;
   const { type, member, task, spec } = command;

@@ -1,7 +1,7 @@
 /**
- * All tables as bytes, in chunks: what a snapshot of the log holds. Rows are those of the tables, checked by the schemas
- * of their nouns; what is derived from them isn't written. The first byte of each chunk is the version of this form: a
- * change takes the next and goes on reading the old ones.
+ * The snapshot format: the rows of all tables, in chunks, each validated by its entity's schema. Derived data is not
+ * written. The first byte of a chunk is the format version. A format change must take the next version and keep
+ * reading the old ones.
  */
 
 import Type from 'typebox';
@@ -44,11 +44,11 @@ import { bytesOf, specBytes } from '../arrays/view.ts';
 import { recordBytes } from './record-size.ts';
 
 const FORMAT = 1;
-/** Of a chunk, about: a few milliseconds of work. */
+/** The approximate limits of one chunk, which takes a few milliseconds to process. */
 const CHUNK_ROWS = 64;
 const CHUNK_BYTES = 256 * 1024;
 const LISTED_ENTRY_BYTES = 64;
-/** Ids of runs in one row. */
+/** The maximum number of run ids in one row. */
 export const IDS_A_ROW = 1_000;
 
 const row = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
@@ -61,13 +61,13 @@ export const Row = Type.Union([
   row('member', { member: Member }),
   /** A member that takes no new runs. */
   row('drained', { id: NodeId }),
-  /** In the order of their creation, like runs. */
+  /** Tasks and runs are both written oldest first. */
   row('task', { task: Task }),
   row('profile', { profile: Profile }),
   row('run', { run: KeptRun }),
-  /** Runs that are over, the one that ended first first: in this order they are forgotten. */
+  /** The ids of finished runs in the order in which they finished, which is also their eviction order. */
   row('finished', { ids: listOf(RunId, IDS_A_ROW) }),
-  /** The one with the latest run last. */
+  /** The series with the most recent run comes last. */
   row('run-times', {
     taskId: TaskId,
     command: Command,
@@ -84,11 +84,11 @@ export const Row = Type.Union([
     versions: listOf(ModelVersion, 1_024),
     dropped: listOf(DroppedModel, 1_024),
   }),
-  /** `number`: the how manieth join token it was. */
+  /** `number` is the token's sequence number among the join tokens. */
   row('join-token', { token: JoinToken, number: whole() }),
   row('api-token', { token: ApiToken }),
   row('tokens', { made: whole(), founding: nullable(TokenId) }),
-  /** A member that may not come back by itself. */
+  /** A removed member, which needs a new token to rejoin. */
   row('removal', { id: NodeId, atMs: moment(), tokens: whole() }),
   row('tenant', { tenant: Tenant }),
   row('tenant-account', { account: TenantAccount }),
@@ -117,7 +117,7 @@ export type RowOf<T extends Row['type']> = Extract<Row, { readonly type: T }>;
 
 const Rows = listOf(Row, CHUNK_ROWS);
 
-/** One chunk after the other, each made when it is asked for. @throws WireError for a row that its schema refuses */
+/** Encodes the chunks lazily. @throws WireError if a row violates its schema */
 export function* encodeRows(rows: readonly Row[]): Generator<Uint8Array> {
   let chunk: Row[] = [];
   let bytes = 0;
@@ -132,7 +132,7 @@ export function* encodeRows(rows: readonly Row[]): Generator<Uint8Array> {
   if (chunk.length > 0) yield encodeChunk(chunk);
 }
 
-/** @throws WireError for bytes that are no chunk of a known form */
+/** @throws if the chunk is malformed or has an unknown format version */
 export function decodeRows(chunk: Uint8Array): readonly Row[] {
   if (chunk[0] !== FORMAT) throw new ImageError(`its format ${chunk[0]} is from a later version of fsched`);
   return decode(Rows, chunk.subarray(1));
@@ -150,7 +150,7 @@ function encodeChunk(rows: readonly Row[]): Uint8Array {
   return chunk;
 }
 
-/** What can make a row large. */
+/** Estimates a row's size from the parts that can be large. */
 function weightOf(each: Row): number {
   if (each.type === 'array') return specBytes(each.header.spec);
   // The decoder also limits the number of values in a chunk, so short items weigh more than their text.

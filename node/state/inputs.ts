@@ -1,7 +1,7 @@
 /**
- * Parameters and secrets of runs that are over: their sizes and a hash stay, so that a repeated request can be told from
- * another. Of secrets there is no hash: who guesses a short one could prove it by it. Of the runs that it came after the
- * first stays. Pure.
+ * Drops the inputs of a finished run. The size and hash of its parameters stay, so that a repeated request can be
+ * recognized. Secrets keep only their names and sizes, because a hash would let a short secret be guessed. Only the
+ * first parent run stays. Pure.
  */
 import { createHash } from 'node:crypto';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
@@ -41,7 +41,7 @@ export function hasParameters(spec: RunSpec, parameters: string | null): boolean
   );
 }
 
-/** By names and sizes, both in the order of their names: the same secret is never sealed to the same bytes twice. */
+/** Compares names and sizes, because sealing is randomized. Both lists must be sorted by name. */
 export function hasSecrets(spec: RunSpec, secrets: readonly Secret[]): boolean {
   return (
     spec.secrets.length === secrets.length &&

@@ -1,4 +1,4 @@
-/** What is lent of each LLC domain, counted as runs come and go: whoever places a run asks for all of it. */
+/** The allocated resources of each LLC domain. They are counted incrementally, because every placement reads them. */
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { TRAITS } from '../llc/profiler-traits.ts';
@@ -14,13 +14,13 @@ export interface Placement {
   readonly cpus?: number;
 }
 
-/** Who holds ways. */
+/** A run or an instance that holds ways. */
 export interface Holder extends Placement {
-  /** False: it gains nothing from cache, and takes its share of the pool. @default true */
+  /** False if it gains nothing from dedicated ways, and so uses the shared pool. @default true */
   readonly sensitive?: boolean;
-  /** Leaves its ways to others when there are too few for all. */
+  /** True for best-effort work, which gives up its ways when cache is scarce. */
   readonly yields?: boolean;
-  /** Has the domain for itself. */
+  /** True if it needs the whole domain to itself. */
   readonly alone?: boolean;
 }
 
@@ -38,24 +38,24 @@ export const holderOf = (
   ...(isAlone(spec) && { alone: true }),
 });
 
-/** Nobody may be beside it while it is measured, though its partition has only the ways that are measured. */
+/** Whether a measurement needs the domain to itself, even though its partition has only the measured ways. */
 export const isAlone = ({ measure }: Pick<RunSpec, 'measure'>): boolean =>
   measure !== null && TRAITS[measure.profiler].needsQuiet;
 
 export const isSharing = ({ sensitive }: { readonly sensitive?: boolean }): boolean => sensitive === false;
 
-/** What runs hold of one domain. */
+/** The totals that are allocated on one domain. */
 export interface Lent {
   readonly runs: number;
   readonly cpus: number;
-  /** Of those that don't share the pool. */
+  /** The ways of the runs outside the shared pool. */
   readonly ways: number;
-  /** Runs that share it. */
+  /** The number of runs in the shared pool. */
   readonly sharing: number;
-  /** Runs that yield, and how many of `ways` are theirs. */
+  /** The number of best-effort runs. `yieldingWays` is their part of `ways`. */
   readonly yielding: number;
   readonly yieldingWays: number;
-  /** Runs that have the domain for themselves. */
+  /** The number of runs that need the domain to themselves. */
   readonly alone: number;
 }
 
@@ -91,7 +91,7 @@ export class LentWays {
     this.#laneSizes.clear();
   }
 
-  /** By domain; those without any run are left out. */
+  /** The allocations by domain. Domains without a run are omitted. */
   on(node: NodeId): ReadonlyMap<number, Lent> {
     return this.#byNode.get(node) ?? NOWHERE;
   }

@@ -1,11 +1,11 @@
-/** The table of models: which weights every node should use, those before them, and candidates that came to nothing. */
+/** The table of predictor models: the current version, earlier versions, and the candidates that were dropped. */
 
 import type { BlobRef } from '../../protocols/schema/files.ts';
 import { type DroppedModel, type ModelVersion, SHIPPED_VERSION } from '../../protocols/schema/model.ts';
 import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
 
-/** Versions that can still be gone back to; the files of older ones are no longer kept. */
+/** The number of versions that can be rolled back to. The weights of older ones are deleted. */
 export const KEPT_MODELS = 16;
 const KEPT_DROPPED = 16;
 
@@ -17,15 +17,15 @@ export class ModelTable implements Table {
   #versions: readonly ModelVersion[] = [];
   #dropped: readonly DroppedModel[] = [];
 
-  /** The version that every node should use; 0: what the program ships with. */
+  /** The version that every node should use; 0 is the model that ships with fsched. */
   get current(): number {
     return this.#current;
   }
-  /** Kept versions, oldest first. */
+  /** The retained versions, oldest first. */
   get versions(): readonly ModelVersion[] {
     return this.#versions;
   }
-  /** The latest candidates that were no better, oldest first. */
+  /** The latest candidates that did not improve the model, oldest first. */
   get dropped(): readonly DroppedModel[] {
     return this.#dropped;
   }
@@ -34,7 +34,7 @@ export class ModelTable implements Table {
     return this.#versions.find((known) => known.version === version);
   }
 
-  /** The latest training, whatever came of it. */
+  /** The latest training, whether its candidate was accepted or dropped. */
   lastTraining(): Pick<ModelVersion, 'learned' | 'trainedAtMs'> | null {
     const put = this.#versions.at(-1);
     const dropped = this.#dropped.at(-1);
@@ -42,7 +42,9 @@ export class ModelTable implements Table {
     return dropped.trainedAtMs > put.trainedAtMs ? dropped : put;
   }
 
-  /** The number that it got; null when it wasn't trained from the current version: it was compared with another. */
+  /**
+   * Returns the new version number; null if the model was not trained from, and compared with, the current version.
+   */
   put(model: Omit<ModelVersion, 'version'>): number | null {
     if (model.base !== this.#current) return null;
     const version = this.#last + 1;
@@ -56,7 +58,7 @@ export class ModelTable implements Table {
     this.#dropped = [...this.#dropped, model].slice(-KEPT_DROPPED);
   }
 
-  /** False for a version that isn't known, or no longer. */
+  /** Returns false for a version that is unknown or no longer retained. */
   select(version: number): boolean {
     if (version !== SHIPPED_VERSION && !this.version(version)) return false;
     this.#current = version;

@@ -1,30 +1,30 @@
 /**
- * Races: a run that takes much longer than was expected gets a second attempt on another node, which is a run record of
- * its own, so that each of the two has its place and its fence as any other. Whichever succeeds first gives the result:
+ * State transitions of speculative execution. A straggler gets a speculative attempt on another node. That attempt is
+ * a run record of its own, so it has its own placement and fence. The first success provides the result:
  *
- * - The second does: the run has succeeded with the node, the times and the output of the second.
- * - The run ends otherwise, by its first attempt or because it was cancelled: the second is cancelled in the same step.
- * - The second ends without success: the run goes on as if there had been none, and gets no other.
+ * - If the speculative attempt succeeds, the run succeeds with that attempt's node, times and output.
+ * - If the run finishes or is cancelled first, the speculative attempt is cancelled in the same step.
+ * - If the speculative attempt fails, the run continues, and gets no further speculative attempt.
  *
- * Pure; each step is null when it is stale.
+ * Pure. Each transition returns null if it is stale.
  */
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Assignment, isPlaced, isTerminal, type Run, type RunSpec } from '../../protocols/schema/run.ts';
 import { finishRun } from './run-lifecycle.ts';
 
-/** The run when it has got a rival. */
+/** Returns the original run, linked to its new speculative attempt. */
 export function enterRace(first: Run, spec: RunSpec, assignment: Assignment | null): Run | null {
   const { rivalOf, createdAtMs } = spec;
   if (!isPlaced(first) || first.assignment === null || assignment === null || rivalOf === undefined)
     return null;
   if (first.spec.race !== true || first.rival !== undefined) return null;
-  // Of two masters the later one's clock may be behind.
+  // The clock of a new master may be behind that of the previous one.
   const afterMs = Math.max(0, createdAtMs - first.assignment.atMs);
   const { expectedMs } = rivalOf;
   return { ...first, rival: { runId: spec.id, node: assignment.node, afterMs, expectedMs } };
 }
 
-/** The run when its rival has succeeded: as that one ended, by one more attempt. */
+/** Returns the original run, finished with the result of its speculative attempt, which counts as one more attempt. */
 export function overtake(first: Run, rival: Run, step: Extract<Command, { type: 'run-finish' }>): Run | null {
   const won = step.state === 'succeeded' ? finishRun(rival, step) : null;
   if (won === null || won.assignment === null || isTerminal(first)) return null;
@@ -39,7 +39,7 @@ export function overtake(first: Run, rival: Run, step: Extract<Command, { type: 
   };
 }
 
-/** The rival when the run is over: as that one ended, if it is what ended it. */
+/** Ends the speculative attempt of a finished run: as succeeded if it won, and otherwise as cancelled. */
 export function endWith(first: Run, rival: Run): Run | null {
   if (isTerminal(rival)) return null;
   const { startedAtMs, finishedAtMs, result } = first;
@@ -48,12 +48,12 @@ export function endWith(first: Run, rival: Run): Run | null {
     : { ...rival, state: 'succeeded', startedAtMs, finishedAtMs, result };
 }
 
-/** The run when its rival ended without success. */
+/** Records in the original run that its speculative attempt ended without success. */
 export const noteEnd = (first: Run, { state }: Run): Run | null =>
   isTerminal(first) || first.rival === undefined
     ? null
     : { ...first, rival: { ...first.rival, ended: state } };
 
-/** The run with the place that was its own: that of its rival is counted with the rival. */
+/** The run with its original assignment, for accounting. The speculative attempt is charged through its own record. */
 export const heldBy = (run: Run): Run =>
   run.rival?.beaten === undefined ? run : { ...run, assignment: run.rival.beaten };

@@ -43,6 +43,6 @@ export function aliasesUsing({ tasks, aliases }: Functions, task: Task): readonl
     );
 }
 
-/** Whether a command can change what a reference stands for. */
+/** Whether a command can change what a reference resolves to. */
 export const changesFunctions = (type: Command['type']): boolean =>
   /^(task|alias|project|lambda)-/.test(type);

@@ -1,8 +1,8 @@
 /**
- * The life of a run, as pure transitions:
+ * The run lifecycle, as pure transitions:
  * `queued -> assigned -> running -> succeeded | failed | timed_out | cancelled | lost`.
- * Every step of an attempt is fenced by (term, attempt): what comes late, or from a master or worker that was
- * given up, changes nothing. So a run has exactly one recorded result.
+ * Every step of an attempt is fenced by (term, attempt), so a late command, or one from a superseded master or worker,
+ * changes nothing. A run therefore has exactly one recorded result.
  */
 import type { Command } from '../../protocols/schema/command.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type RunSpec,
 } from '../../protocols/schema/run.ts';
 
-/** So many are excused at most: a node could else say for ever that it is being stopped. */
+/** The limit on attempts that do not count. Without it, a node could claim forever that it is stopping. */
 export const MAX_EXCUSED = 100;
 
 export function createRun(spec: RunSpec, assignment: Assignment | null): Run {
@@ -37,7 +37,7 @@ function isCurrent(run: Run, fence: { readonly term: number; readonly attempt: n
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
-/** Each returns the run after the step, or null when the step is stale. */
+/** Like the transitions below, this returns the next record, or null if the step is stale. */
 export function assignRun(run: Run, step: Step<'run-assign'>): Run | null {
   if (run.state !== 'queued' || step.assignment.attempt !== run.attempts + 1) return null;
   return {
@@ -68,7 +68,7 @@ export function finishRun(run: Run, step: Step<'run-finish'>): Run | null {
   };
 }
 
-/** How long after a failure of its program a run is tried again; null: it is not. */
+/** The delay before a run whose program failed is retried; null if it is not retried. */
 export function retryAfterMs(
   { spec, retried = 0 }: Run,
   { state, result }: Pick<Run, 'state'> & { readonly result: { readonly exitStatus: number } | null },
@@ -106,7 +106,7 @@ export function requeueRun(run: Run, step: Step<'run-requeue'>): Run | null {
     ...(unfit !== undefined && { unfit }),
     ...(deaths !== undefined && { deaths }),
   };
-  // A benchmark's points are only worth anything on one and the same domain: it is not carried on elsewhere.
+  // Benchmarks and speculative attempts get one attempt. A benchmark's points are comparable only on one domain.
   const hasOne = run.spec.purpose === 'benchmark' || run.spec.rivalOf !== undefined;
   if (run.attempts - excused - (run.retried ?? 0) >= MAX_ATTEMPTS || hasOne) {
     return {
@@ -124,7 +124,7 @@ export function cancelRun(run: Run, step: Step<'run-cancel'>): Run | null {
   return { ...run, state: 'cancelled', finishedAtMs: step.atMs, error: 'cancelled by request' };
 }
 
-/** Its state stays: whoever cancelled it gave up what would have come. */
+/** Records the late result of a cancelled run. The run stays cancelled. */
 export function tellCancelled(run: Run, { term, attempt, result }: Step<'run-result'>): Run | null {
   const isTheirs = run.assignment?.attempt === attempt && run.assignment.term === term;
   if (run.state !== 'cancelled' || run.result !== null || !isTheirs) return null;

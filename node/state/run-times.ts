@@ -1,6 +1,6 @@
 /**
- * The table of run times: what runs that succeeded took, as evidence. Derived from the entries that end runs, so that
- * it costs the log nothing; bounded, so that it costs the memory little. Samples of direct calls are separate series.
+ * The durations of successful runs, as evidence for the predictor. The table is bounded, and is derived from the
+ * entries that finish runs, so it adds nothing to the log. Samples of direct calls are separate series.
  */
 
 import type { CallTimes } from '../../protocols/schema/call-times.ts';
@@ -10,21 +10,23 @@ import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
 import type { RunTimes } from './types.ts';
 
-/** Of one task with one command at one input size. */
+/** The limit on times per series. A series is one task with one command at one input size. */
 export const KEPT_TIMES = 64;
-/** Of one task; the one that had no run for the longest goes first. */
+/** The limit on series per task. The least recently used one is evicted. */
 export const KEPT_SIZES = 32;
-/** Of all tasks. */
+/** The limit on series across all tasks. */
 const KEPT_SERIES = 4096;
 
 export class RunTimeTable implements Table {
   readonly rowTypes = ['run-times'] as const;
-  /** By task, then by size and command, in the order of their last run. */
+  /** By task, then by size and command, least recently used first. */
   readonly #byTask = new Map<string, Map<string, RunTimes>>();
   #count = 0;
 
-  /** False when the run says nothing: a benchmark, one without success, a pre-warmed plain program, or with ways
-   * that came and went. */
+  /**
+   * Returns false if the run is not usable evidence: a benchmark, an unsuccessful run, a pre-warmed plain program, or
+   * a run whose ways varied.
+   */
   record(run: Run): boolean {
     const time = timeOf(run);
     if (time === null) return false;
@@ -60,7 +62,7 @@ export class RunTimeTable implements Table {
     this.#put({ ...series, times, change });
   }
 
-  /** Makes it the latest series. */
+  /** Stores a series as the most recently used one. */
   #put(series: RunTimes): void {
     const { taskId } = series;
     const sizes = this.#byTask.get(taskId) ?? new Map<string, RunTimes>();
@@ -72,18 +74,18 @@ export class RunTimeTable implements Table {
     while (this.#count > KEPT_SERIES) this.#dropOldest();
   }
 
-  /** Of a task that was deleted. False when there was nothing. */
+  /** Drops the times of a deleted task. Returns false if it had none. */
   drop(taskId: string): boolean {
     this.#count -= this.#byTask.get(taskId)?.size ?? 0;
     return this.#byTask.delete(taskId);
   }
 
-  /** Of one task, the size with the latest run last. */
+  /** The series of one task, least recently used first. */
   of(taskId: string): readonly RunTimes[] {
     return [...(this.#byTask.get(taskId)?.values() ?? [])];
   }
 
-  /** Without what isn't told of them elsewhere. */
+  /** Omits `pages`, which is not part of snapshots or fingerprints. */
   all(): readonly Omit<RunTimes, 'pages'>[] {
     return [...this.#byTask.values()].flatMap((sizes) =>
       [...sizes.values()].map(({ pages: _, ...series }) => series),
@@ -101,7 +103,7 @@ export class RunTimeTable implements Table {
     this.#count += 1;
   }
 
-  /** Of a run from an image, which was recorded before. */
+  /** Restores the `pages` of a series from a run in a snapshot. */
   recall(run: Run): void {
     const sizes = this.#byTask.get(run.spec.taskId);
     const series = sizes?.get(keyOfRun(run));
@@ -130,12 +132,15 @@ export class RunTimeTable implements Table {
 }
 
 const PAGE_BYTES = 4096;
-/** Below this the memory of who started the program may be the most that was seen. */
+/** Below this size, the reported peak memory may be that of the process that launched the program. */
 const HUGE_FROM_BYTES = 16 * 1024 * 1024;
-/** A program has no more of its files in memory for each page that it was given. */
+/** With normal pages, peak memory including mapped files is at most this multiple of the faulted pages. */
 const MOST_MAPPED = 4;
 
-/** Pages that a program was given; undefined: nobody counted, or they were huge ones, which are few and tell little. */
+/**
+ * The pages that a program faulted in. Undefined if they were not counted, or were huge pages, whose count says
+ * little.
+ */
 export function pagesOf(result: Pick<RunResult, 'usage'> | null): number | undefined {
   const { minorFaults = 0, peakMemoryBytes = 0 } = result?.usage ?? {};
   const isHuge =
@@ -164,7 +169,7 @@ function timeOf({ spec, state, assignment, result, finishedAtMs }: Run): RunTime
   return ways === 0 ? null : { seconds, ways, llc, enforcement, atMs: finishedAtMs };
 }
 
-/** The newest time can only bring a change of the series that it belongs to. */
+/** Only the series of the newest time is checked for a change, because the others have no new data. */
 function changeAfter(known: Change | null, times: readonly RunTime[]): Change | null {
   const newest = times.at(-1);
   if (newest === undefined) return known;

@@ -1,4 +1,6 @@
-/** The table of schedules: which there are, and until when each is settled. A due time is settled once. */
+/**
+ * The table of schedules. Each records the time up to which it is settled, so that a due time is handled only once.
+ */
 
 import type { Command } from '../../protocols/schema/command.ts';
 import { dueOfKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
@@ -27,7 +29,7 @@ export class ScheduleTable implements Table {
     return this.all().find(({ schedule }) => schedule.name === name && tenantOf(schedule) === tenant);
   }
 
-  /** False when its name, or id, is taken. */
+  /** Returns false if the name or the id is taken. */
   put(schedule: Schedule): boolean {
     // Entries from before `tenantNames` must replay with the result they had then.
     const existing = schedule.tenantScoped
@@ -44,17 +46,17 @@ export class ScheduleTable implements Table {
     return true;
   }
 
-  /** False for an id that isn't known. */
+  /** Returns false for an unknown id. */
   pause({ id, paused, atMs }: Step<'schedule-pause'>): boolean {
     const state = this.#states.get(id);
     if (!state) return false;
-    // What goes on already goes on as it does: times that are due now stay so.
+    // Resuming skips the times that passed during the pause. A schedule that was not paused keeps its due times.
     const settledAtMs = state.paused && !paused ? Math.max(state.settledAtMs, atMs) : state.settledAtMs;
     this.#states.set(id, { ...state, paused, settledAtMs });
     return true;
   }
 
-  /** A run was made by that key, which may be a client's. */
+  /** Settles a due time if the new run's idempotency key names one. Clients' keys are ignored. */
   ran(key: string, runId: string): void {
     const due = dueOfKey(key);
     const state = due && this.#states.get(due.scheduleId);
@@ -64,7 +66,7 @@ export class ScheduleTable implements Table {
     this.#states.set(due.scheduleId, { ...state, settledAtMs, lastRun: { runId, dueAtMs } });
   }
 
-  /** False when that time is settled. */
+  /** Returns false if that time is already settled. */
   skip({ id, dueAtMs, reason }: Step<'schedule-skip'>): boolean {
     const state = this.#states.get(id);
     if (!state || dueAtMs <= state.settledAtMs) return false;

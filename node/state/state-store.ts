@@ -1,5 +1,5 @@
 /**
- * The replicated state machine and its read-only view: the same log entries give the same tables on every node.
+ * The replicated state machine and its read-only view: the same log entries give the same state on every node.
  * `registry.ts` lists the tables, and `apply/` holds the commands that change them.
  */
 import type { Alias } from '../../protocols/schema/alias.ts';
@@ -24,13 +24,13 @@ import type { Table } from './table.ts';
 import type { FunctionKey, numbered } from './task-versions.ts';
 import type { ApplyResult, RunTimes } from './types.ts';
 
-/** What the tables don't tell after a command was applied. */
+/** Facts about an applied command that cannot be read from the state afterwards. */
 export interface Applied {
-  /** Of its entry in the log. */
+  /** The index of its log entry. */
   readonly index: number;
-  /** Whether it said of a member only what was known: that it is one, or is (not) drained. */
+  /** Whether it only repeated a known fact: that a node is a member, or its drain state. */
   readonly wasKnown: boolean;
-  /** The member or task that it took away. */
+  /** The member or task that it removed. */
   readonly former: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
 }
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
@@ -51,7 +51,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return command === null ? { ok: false, code: 'MALFORMED' } : this.carryOut(command, index);
   }
 
-  /** What an entry says, once it was read. */
+  /** Applies a decoded command. */
   carryOut(command: Command, index: number): ApplyResult {
     const applied = { index, wasKnown: this.#knows(command), former: this.#takenBy(command) };
     const result = applyCommand(this.#state, command.type, command);
@@ -59,7 +59,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return result;
   }
 
-  /** Empty again; listeners stay. */
+  /** Clears all tables. Listeners stay registered. */
   reset(): void {
     for (const table of this.#tables) table.clear();
   }
@@ -69,7 +69,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return encodeRows(this.#tables.flatMap((table) => [...table.rows(this.featureLevel)]));
   }
 
-  /** SHA-256 of all tables: equal on two nodes exactly when the tables are. It reads every record. */
+  /** The SHA-256 of all tables, for comparing the state of two nodes. It reads every record. */
   fingerprint(): string {
     return fingerprintOf(this.#state);
   }
@@ -79,7 +79,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     for (const table of this.#tables) yield* table.blobs?.() ?? [];
   }
 
-  /** @param index as for `StateMachine`; 0 where nobody asks for it */
+  /** @param index the log index of the snapshot, for `onReplaced`; 0 if no listener needs it */
   restore(index = 0): Restoration {
     const rows: Row[] = [];
     return {
@@ -93,7 +93,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     };
   }
 
-  /** Called after all tables became others at once, without a command: what they are after the entry `index`. */
+  /** The listener is called after a snapshot has replaced the whole state, with the snapshot's log index. */
   onReplaced(listener: (index: number) => void): Cancel {
     this.#replaced.add(listener);
     return () => this.#replaced.delete(listener);
@@ -112,14 +112,14 @@ export class StateStore implements StateMachine<ApplyResult> {
   get foundedLevel(): number | undefined {
     return this.#state.versions.foundedLevel;
   }
-  /** The same list until one of them changes. */
+  /** Returns the same list until a member changes. */
   members(): readonly Member[] {
     return this.#state.members.all();
   }
   member(id: NodeId): Member | undefined {
     return this.#state.members.get(id);
   }
-  /** Whether it is to take no new runs and not to lead. */
+  /** A drained member takes no new runs and should not lead. */
   isDrained(id: NodeId): boolean {
     return this.#state.members.isDrained(id);
   }
@@ -130,11 +130,11 @@ export class StateStore implements StateMachine<ApplyResult> {
   task(id: string): Task | undefined {
     return this.#state.tasks.get(id);
   }
-  /** The newest task of the tenant with this function name, the one that NAME@VERSION stands for, or an alias's main version. */
+  /** Resolves NAME to the newest version, NAME@VERSION to that version, and NAME@ALIAS to the alias's main version. */
   taskNamed(name: string, tenant = DEFAULT_TENANT): Task | undefined {
     return taskNamed(this.#state, name, tenant);
   }
-  /** The alias that NAME@ALIAS stands for. */
+  /** Resolves NAME@ALIAS to its alias. */
   aliasNamed(reference: string, tenant = DEFAULT_TENANT): Alias | undefined {
     return aliasNamed(this.#state, reference, tenant);
   }
@@ -145,11 +145,11 @@ export class StateStore implements StateMachine<ApplyResult> {
   get aliases(): Pick<State['aliases'], 'get' | 'all' | 'ofFunction'> {
     return this.#state.aliases;
   }
-  /** All tasks of the tenant with this function name, the oldest first. */
+  /** The versions of a tenant's function, oldest first. */
   versionsOf(name: string, tenant = DEFAULT_TENANT): ReturnType<typeof numbered> {
     return this.#state.tasks.versionsOf(name, tenant);
   }
-  /** How many runs of a function there may be at a time; null: as many as there is room for. */
+  /** The function's concurrency limit; null if it has none. */
   maxRunning(key: FunctionKey): number | null {
     return this.#state.tasks.newest(key)?.maxRunning ?? null;
   }
@@ -180,22 +180,22 @@ export class StateStore implements StateMachine<ApplyResult> {
   runWithKey(idempotencyKey: string): Run | undefined {
     return this.#state.runs.withKey(idempotencyKey);
   }
-  /** Runs that are not over, in the order of their creation. */
+  /** The unfinished runs, oldest first. */
   activeRuns(): readonly Run[] {
     return this.#state.runs.active.all();
   }
   get queueLength(): number {
     return this.#state.runs.active.waiting;
   }
-  /** How many runs a node has, or is to have. */
+  /** The number of runs that are assigned or running. */
   get placedCount(): number {
     return this.#state.runs.active.size - this.#state.runs.active.waiting;
   }
-  /** What those have of the LLC domains. */
+  /** The resources that the assigned and running runs hold on each LLC domain. */
   get lent(): State['runs']['active']['lent'] {
     return this.#state.runs.active.lent;
   }
-  /** What runs of a task took, by command and input size; the one with the latest run last. */
+  /** The durations of a task's runs, by command and input size. The most recently used series comes last. */
   runTimes(taskId: string, { withGuessed = false, withCalls = false } = {}): readonly RunTimes[] {
     return this.#state.runTimes
       .of(taskId)
@@ -251,12 +251,12 @@ export class StateStore implements StateMachine<ApplyResult> {
   versions(): TableVersions {
     return { ...this.#state.versions.counters };
   }
-  /** How many there were of all tables together. */
+  /** The total number of changes to all tables. */
   get changes(): number {
     const { members, tasks, profiles, runs, models, observations } = this.#state.versions.counters;
     return members + tasks + profiles + runs + models + observations;
   }
-  /** Whether nobody has done anything here yet: the only member, and the token that it was founded with, are no work. */
+  /** Whether the cluster is still unused. The founding member and the founding token do not count. */
   get isEmpty(): boolean {
     const { members, tokens, tasks, runs, archive, schedules, webhooks, files, triggers } = this.#state;
     const isUnused = [tasks, runs, archive, schedules, webhooks, files, triggers].every(

@@ -1,19 +1,19 @@
 /**
- * Several tasks may have one name: they are its versions, 1, 2, 3 … in the order of their upload. A task's row says its
- * number only where that can't be counted, because one before it was deleted. Pure.
+ * Tasks with the same name are the versions of one function, numbered from 1 in upload order. A task stores its number
+ * only if counting would be wrong, as after an earlier version was deleted. Pure.
  */
 import { type BuiltEnvironment, MAX_PLATFORMS } from '../../protocols/schema/function.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 
-/** A function: all tasks of one name. Names are of a tenant, and no tenant's has a line break. */
+/** Identifies a function by tenant and name. The separator is safe because tenant names contain no line break. */
 export type FunctionKey = `${string}\n${string}`;
 /** A staged task has a key that no lookup by tenant and name produces. */
 export const keyOfFunction = (task: Pick<Task, 'name' | 'tenant' | 'staged'>): FunctionKey =>
   `${task.staged ? 'staged ' : ''}${tenantOf(task)}\n${task.name}`;
 export const nameOfFunction = (key: FunctionKey): string => key.slice(key.indexOf('\n') + 1);
 
-/** @param tasks in the order of their creation. @returns the same, each with its number */
+/** Adds the version number to each task. The tasks must be in creation order. */
 export function numbered(tasks: readonly Task[]): readonly (Task & { readonly version: number })[] {
   const last = new Map<string, number>();
   return tasks.map((task) => {
@@ -24,7 +24,7 @@ export function numbered(tasks: readonly Task[]): readonly (Task & { readonly ve
   });
 }
 
-/** NAME@VERSION in its parts; null: it isn't written so. */
+/** Parses NAME@VERSION; null if the text has another form. */
 export function parseVersion(text: string): { readonly name: string; readonly version: number } | null {
   const [, name, version] = /^(.+)@([1-9]\d{0,8})$/s.exec(text) ?? [];
   return name === undefined ? null : { name, version: Number(version) };

@@ -48,7 +48,7 @@ export class TenantTable implements Table {
     return this.#tenants.get(name);
   }
 
-  /** In the order of their names, so that the parts of one follow it. */
+  /** Sorted by name, so that sub-tenants follow their parent. */
   all(): readonly Tenant[] {
     return [...this.#tenants.values()].sort((left, right) => (left.name < right.name ? -1 : 1));
   }
@@ -58,7 +58,7 @@ export class TenantTable implements Table {
     return this.#accounts.get(name);
   }
 
-  /** Ways times milliseconds of the runs that ended on that day of UTC. */
+  /** The way-milliseconds that were charged on that UTC day. */
   wayMsOn(name: string, day: number): number {
     const account = this.#accounts.get(name);
     return account?.day === day ? account.wayMsOfDay : 0;
@@ -68,7 +68,7 @@ export class TenantTable implements Table {
     this.#tenants.set(tenant.name, tenant);
   }
 
-  /** False for one that isn't known. */
+  /** Returns false for an unknown tenant. */
   delete(name: string): boolean {
     const wasKnown = this.#tenants.delete(name);
     this.#accounts.delete(name);
@@ -76,7 +76,10 @@ export class TenantTable implements Table {
     return wasKnown;
   }
 
-  /** A run is over: its last attempt counts, by when it ended. One that raced another is no run more. */
+  /**
+   * Charges a finished run's last attempt to the day on which it ended. A speculative attempt adds way-time, but does
+   * not count as a run.
+   */
   record(run: Run): void {
     const { spec, assignment, finishedAtMs } = run;
     if (assignment === null || finishedAtMs === null) return;
@@ -100,7 +103,7 @@ export class TenantTable implements Table {
     const today = dayOf(atMs);
     for (const name of this.#payersOf(tenant)) {
       const known = this.#accounts.get(name) ?? { name, runs: 0, wayMs: 0, day: today, wayMsOfDay: 0 };
-      // Clocks of two masters may differ by more than is left of a day.
+      // The day never goes back, although a new master's clock may be behind that of the previous one.
       const day = Math.max(known.day, today);
       this.#accounts.set(name, {
         ...known,

@@ -1,4 +1,4 @@
-/** The table of tokens, and of members that were removed: who may come in, and who may not come back by itself. */
+/** The table of join tokens and API tokens, and of removed members, which need a new token to rejoin. */
 
 import type { Command } from '../../protocols/schema/command.ts';
 import type { Member } from '../../protocols/schema/member.ts';
@@ -8,13 +8,13 @@ import type { Row, RowOf } from './image.ts';
 import type { Table } from './table.ts';
 import type { TokenFault } from './types.ts';
 
-/** Of tokens that don't hold any more the latest are kept, for whoever asks what became of one. */
+/** Beyond this many tokens of one kind, the oldest invalid ones are deleted. The rest stay for inspection. */
 const KEPT_DEAD = 1_000;
 const KEPT_REMOVED = 10_000;
 
 interface Removal {
   readonly atMs: number;
-  /** How many join tokens there had been: clocks of two masters may differ, the order of the log doesn't. */
+  /** The number of join tokens created before the removal. Log order is reliable, unlike the clocks of two masters. */
   readonly tokens: number;
 }
 
@@ -22,12 +22,12 @@ export class TokenTable implements Table {
   readonly rowTypes = ['tokens', 'join-token', 'api-token', 'removal'] as const;
   readonly #join = new Map<TokenId, JoinToken>();
   readonly #api = new Map<TokenId, ApiToken>();
-  /** The number of each join token, in the order in which they were made, from 1. */
+  /** The sequence number of each join token, starting at 1. */
   readonly #numbers = new Map<TokenId, number>();
   #made = 0;
-  /** The first token of all, which the founder of the cluster has. */
+  /** The first join token, which the cluster's founder holds. */
   #founding: TokenId | null = null;
-  /** The latest last. */
+  /** Oldest first. */
   readonly #removed = new Map<NodeId, Removal>();
 
   join(id: TokenId): JoinToken | undefined {
@@ -44,16 +44,16 @@ export class TokenTable implements Table {
   apiTokens(): readonly ApiToken[] {
     return [...this.#api.values()];
   }
-  /** Whether no token was made beside the first. */
+  /** Whether no token exists except the founding one. */
   get hasOnlyFounding(): boolean {
     return this.#made <= 1 && this.#api.size === 0;
   }
-  /** Null: this id was never removed, or was let in again. */
+  /** Null if the node was never removed, or has rejoined. */
   removedAt(id: NodeId): number | null {
     return this.#removed.get(id)?.atMs ?? null;
   }
 
-  /** False when a token of that id is known. */
+  /** Returns false if the id is taken. */
   putJoin({ token, replaces }: Extract<Command, { type: 'join-token-put' }>): boolean {
     if (this.#join.has(token.id)) return false;
     this.#join.set(token.id, token);
@@ -66,7 +66,7 @@ export class TokenTable implements Table {
     return true;
   }
 
-  /** False when a token of that id is known. */
+  /** Returns false if the id is taken. */
   putApi({ token, replaces }: Extract<Command, { type: 'api-token-put' }>): boolean {
     if (this.#api.has(token.id)) return false;
     this.#api.set(token.id, token);
@@ -75,7 +75,7 @@ export class TokenTable implements Table {
     return true;
   }
 
-  /** False for an id that isn't known. */
+  /** Returns false for an unknown id. */
   revoke(id: TokenId, atMs: number): boolean {
     const join = this.#join.get(id);
     if (join) this.#join.set(id, { ...join, revokedAtMs: join.revokedAtMs ?? atMs });
@@ -85,8 +85,8 @@ export class TokenTable implements Table {
   }
 
   /**
-   * Counts a use of a join token, or says why it doesn't let this node in. A member that was removed needs a token that
-   * was made after that. Who is a member takes nobody's place: all that counts is that its token wasn't revoked.
+   * Consumes one use of a join token, or returns why it does not admit the node. A removed member needs a token that
+   * was created after its removal. An existing member consumes no use, and is refused only if the token was revoked.
    */
   use(node: NodeId, isMember: boolean, id: TokenId, atMs: number): TokenFault | 'REMOVED' | null {
     const token = this.#join.get(id);
@@ -102,12 +102,12 @@ export class TokenTable implements Table {
   }
 
   /**
-   * A member is gone: neither it nor the token that let it in opens the door again. Who came in by none, as the founder
-   * and members of older versions did, knows the founding token.
+   * Bars a removed member from rejoining, and revokes the token that admitted it. For the founder and for members from
+   * older releases, which joined without one, the founding token is revoked because they know it.
    */
   remove(member: Member, atMs: number): void {
     this.#removed.delete(member.id);
-    // Of format 1, when nobody was barred: its later entries may let the same node in without a token.
+    // A format 1 removal barred no node, and later entries of that log may admit the same node without a token.
     if (atMs === 0) return;
     this.#removed.set(member.id, { atMs, tokens: this.#made });
     for (const id of this.#removed.keys()) {
@@ -172,7 +172,7 @@ export class TokenTable implements Table {
   }
 }
 
-/** Why a token doesn't hold at that time; null: it does. */
+/** Why the token is invalid at that time; null if it is valid. */
 export function faultOf(token: JoinToken | ApiToken, atMs: number): TokenFault | null {
   if (token.revokedAtMs !== null) return 'REVOKED';
   if (token.expiresAtMs !== null && token.expiresAtMs <= atMs) return 'EXPIRED';

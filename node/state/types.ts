@@ -1,11 +1,11 @@
-/** What the state machine gives and keeps beside the nouns of `protocols/schema`. */
+/** The state machine's own types. The entities that it stores are in `protocols/schema`. */
 import type { Change } from '../../protocols/schema/change.ts';
 import type { RunTime } from '../../protocols/schema/run.ts';
 
-/** Why a token doesn't hold. */
+/** Why a token is invalid. */
 export type TokenFault = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'USED_UP';
 
-/** The last times of one task with one command at one input size. */
+/** The latest durations of one task with one command at one input size. */
 export interface RunTimes {
   readonly taskId: string;
   readonly command: string;
@@ -18,18 +18,18 @@ export interface RunTimes {
   readonly calls?: true;
   /** In the order in which they were recorded. */
   readonly times: readonly RunTime[];
-  /** Since when the task takes another time here; null: it behaves as it always did. */
+  /** The latest detected change in the durations; null if there has been none. */
   readonly change: Change | null;
   /**
-   * That the last run got; absent: not known. Follows from the runs that are kept, so it is neither in images nor in
-   * the fingerprint.
+   * The memory pages that the last run used; absent if unknown. It is derived from the retained runs, so it is neither
+   * in snapshots nor in the fingerprint.
    */
   readonly pages?: number;
 }
 
 export type ApplyResult =
   | { readonly ok: true; readonly runId?: string; readonly modelVersion?: number }
-  /** `EXISTS` of a run-create carries the run that the idempotency key already made. */
+  /** For `run-create`, `EXISTS` carries the id of the run that already has the idempotency key. */
   | {
       readonly ok: false;
       readonly code:

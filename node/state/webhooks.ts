@@ -1,4 +1,4 @@
-/** The table of webhooks: which there are, and the runs that each is still to be told of. */
+/** The table of webhooks, and the events that are pending for each. */
 
 import type { Command } from '../../protocols/schema/command.ts';
 import { supports } from '../../protocols/schema/features.ts';
@@ -9,7 +9,7 @@ import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../proto
 import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
 
-/** Runs end all the time, so what is pending is changed in place. */
+/** The pending events change with every finished run, so they are mutated in place. */
 type Kept = Omit<WebhookState, 'pending'> & { readonly pending: Map<string, number> };
 
 const toState = ({ pending, ...state }: Kept): WebhookState => ({
@@ -46,7 +46,7 @@ export class WebhookTable implements Table {
     return [...this.#kept.values()].flatMap(({ webhook }) => webhook.secrets);
   }
 
-  /** False when its id is taken, or its name is taken in its tenant. */
+  /** Returns false if its id is taken, or if its name is taken in its tenant. */
   put(webhook: Webhook): boolean {
     const isTaken = [...this.#kept.values()].some(
       (kept) =>
@@ -58,7 +58,7 @@ export class WebhookTable implements Table {
     return !isTaken;
   }
 
-  /** The same secrets, sealed under the current key. False for an id that isn't known. */
+  /** Replaces the secrets with copies that are sealed under the current key. Returns false for an unknown id. */
   seal(id: string, secrets: readonly SealedSecret[]): boolean {
     const kept = this.#kept.get(id);
     if (kept) this.#kept.set(id, { ...kept, webhook: { ...kept.webhook, secrets } });
@@ -69,7 +69,7 @@ export class WebhookTable implements Table {
     return this.#kept.delete(id);
   }
 
-  /** A run of this function is over. Benchmarks are nobody's news, nor are second attempts. */
+  /** Queues the event for a finished run. Benchmarks, builds and speculative attempts produce no event. */
   ended({ spec, finishedAtMs }: Run, functionName: string | undefined, keepsAll: boolean): void {
     if (spec.purpose !== 'run' || spec.rivalOf !== undefined) return;
     for (const { webhook, pending } of this.#kept.values()) {
@@ -81,7 +81,7 @@ export class WebhookTable implements Table {
     }
   }
 
-  /** It was told of a run, or never will be. False where that isn't due. */
+  /** Removes an event that was delivered or dropped. Returns false if it is not pending. */
   settle({ id, runId, atMs, failure }: Extract<Command, { type: 'webhook-settle' }>): boolean {
     const kept = this.#kept.get(id);
     if (!kept?.pending.delete(runId)) return false;

@@ -1,4 +1,4 @@
-/** The first join token of a cluster, which lies in a file of who founded it. */
+/** A cluster's first join token, which is stored in a file on the founding node. */
 import type { JoinToken } from '../../../protocols/schema/token.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
@@ -6,14 +6,14 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface FoundingTokenOptions {
-  /** How long the founding token lets nodes in; null: until it is revoked. */
+  /** How long the founding token admits nodes, in milliseconds; null means until it is revoked. */
   readonly foundingTokenTtl: number | null;
 }
 
 export interface FoundingTokenDependencies {
   readonly self: NodeId;
   readonly stateStore: Pick<StateStore, 'tokens'>;
-  /** The join token that this node was given or has made, by its keys; null: none. */
+  /** The id and key of the join token that this node was given or created; null if it has none. */
   readonly ownToken: Pick<JoinToken, 'id' | 'key'> | null;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -21,8 +21,8 @@ export interface FoundingTokenDependencies {
 }
 
 /**
- * Puts this node's own token into the log where there is none yet: in a new cluster, and in one whose log was begun
- * before tokens were kept there. Whatever becomes of it, the next master tries again.
+ * Commits this node's own token if the log has no join token yet: in a new cluster, or in one that predates replicated
+ * tokens. If this fails, the next master tries again.
  */
 export async function putFoundingToken(
   { foundingTokenTtl: ttlMs }: FoundingTokenOptions,

@@ -1,7 +1,7 @@
 /**
- * Seals and opens secrets, and sees to the key that they are sealed under. The first secret makes the first key. When a
- * member is removed a new one is made, and what tasks have is sealed anew: who was removed knows the old key. A key is
- * used only once a majority of the voters has it on disk, so that whoever leads next can open what was sealed.
+ * Seals and opens secrets, and manages the cluster key. The first secret creates the first key. Removing a member
+ * rotates the key and reseals the stored secrets, because that member knows the old key. A key is used only once a
+ * majority of the voters has it on disk, so that any later master can open the secrets.
  */
 import { randomBytes } from 'node:crypto';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -16,7 +16,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import { storeOnMajority } from '../quorum.ts';
 
-/** What failed is tried again so often. */
+/** The interval at which a failed rotation or resealing is retried. */
 const PERIOD_MS = 5_000;
 
 export const STALE_KEY = {
@@ -39,7 +39,7 @@ export interface SecretServiceDependencies {
 
 export class SecretService {
   readonly #deps: SecretServiceDependencies;
-  /** Made, and not yet in use: tried again rather than replaced, as long as nobody was removed meanwhile. */
+  /** A key that is generated but not yet committed. Retries reuse it, unless a member was removed in between. */
   #next: { readonly key: Uint8Array; readonly removals: number } | null = null;
   #renewing: Promise<Outcome<void, string>> | null = null;
   #isBusy = false;
@@ -78,7 +78,7 @@ export class SecretService {
     return key === null ? fail(STALE_KEY) : succeed(secrets.map((secret) => seal(key, owner, secret)));
   }
 
-  /** Failure: a sentence. `NO_KEY`: another member may still bring it. */
+  /** The failure `NO_KEY` is temporary, because the key may still arrive from another member. */
   open(
     owner: Owner,
     sealed: readonly SealedSecret[],
@@ -98,7 +98,7 @@ export class SecretService {
     return succeed(secrets);
   }
 
-  /** What secrets may be sealed under now; null: a new key is due, or this node lacks the one that there is. */
+  /** The key to seal with; null if a rotation is due, or if this node does not have the current key. */
   #current(): Uint8Array | null {
     const { stateStore, keys } = this.#deps;
     const { current, isFresh } = stateStore.clusterKey;
@@ -156,7 +156,7 @@ export class SecretService {
     return this.#renewing;
   }
 
-  /** Never rejects. Failure: a clause that says why the key is not in use. */
+  /** Never rejects. The error is a clause that says why the key is not in use. */
   async #makeKey(): Promise<Outcome<void, string>> {
     const { stateStore, keys, self, configuration, propose, logger } = this.#deps;
     const { removals } = stateStore.clusterKey;
@@ -180,7 +180,7 @@ export class SecretService {
     return succeed(undefined);
   }
 
-  /** Null once it is on the voter's disk, or why not. */
+  /** Returns null once the key is on the voter's disk, or else the reason. */
   async #push(voter: NodeId, key: Uint8Array): Promise<string | null> {
     const { stateStore, call, term } = this.#deps;
     if (stateStore.member(voter)?.mayVote !== true) return `${voter} is not allowed to hold the key`;

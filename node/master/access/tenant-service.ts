@@ -1,4 +1,4 @@
-/** Tenants: made, changed, deleted, and what each has. */
+/** Creates, changes and deletes tenants, and reports their usage. */
 
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, lineageOf, NO_LIMITS, type Tenant } from '../../../protocols/schema/tenant.ts';
@@ -11,7 +11,7 @@ import { storedBytes } from '../files/storage-quota.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
-/** With what its parts have. */
+/** A tenant and its usage, including that of its sub-tenants. */
 export interface TenantView {
   readonly tenant: Tenant;
   readonly running: number;
@@ -25,7 +25,7 @@ export interface TenantView {
   readonly wayMsToday: number;
 }
 
-/** So many are looked at for each place that comes free. */
+/** Bounds the scheduler's work, because it compares the tenants whenever capacity becomes free. */
 const MOST_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
@@ -43,7 +43,7 @@ export class TenantService {
     this.#deps = dependencies;
   }
 
-  /** By name, with the default one. */
+  /** Sorted by name, and including the default tenant. */
   list(): readonly TenantView[] {
     const { tenants } = this.#deps.stateStore;
     const known = tenants.all();
@@ -130,7 +130,7 @@ export class TenantService {
 
 const UNCHANGED: Tenant = { name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs: 0 };
 
-/** Whether there is such a tenant: the default one always is. */
+/** The default tenant always exists. */
 export const isTenant = ({ tenants }: Pick<StateStore, 'tenants'>, name: string): boolean =>
   name === DEFAULT_TENANT || tenants.get(name) !== undefined;
 

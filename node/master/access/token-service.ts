@@ -1,4 +1,4 @@
-/** Makes, replaces and revokes tokens. Their texts are told once, to whoever asked, and kept nowhere. */
+/** Creates, rotates and revokes tokens. A token's text is returned once to the caller, and is never stored. */
 import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -16,13 +16,13 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
 
-/** Of each kind: who needs more has a program that forgets to revoke them. */
+/** The limit for each kind of token. Reaching it suggests a program that forgets to revoke its tokens. */
 const MAX_LIVE_TOKENS = 1_000;
 
-/** A token as the cluster keeps it: without its text. */
+/** A stored token and its state, without the token's text. */
 export type KnownToken = Kept & { readonly state: TokenState };
 export type MadeToken = KnownToken & {
-  /** What its bearer shows. */
+  /** The secret that a client presents. */
   readonly text: string;
   readonly accessKey?: AccessKey;
 };
@@ -35,7 +35,7 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
   REVOKED: 'revoked',
   EXPIRED: 'expired',
   USED_UP: 'used_up',
-  // What is listed is known.
+  // This cannot occur for a stored token.
   UNKNOWN_TOKEN: 'revoked',
 };
 
@@ -62,7 +62,7 @@ export class TokenService {
     return [...api, ...join].sort((a, b) => b.token.createdAtMs - a.token.createdAtMs);
   }
 
-  /** @param by who asks for it: a name for people */
+  /** @param createdBy the display name of the caller */
   async create(request: TokenRequest, by: string): Promise<Answer<MadeToken>> {
     const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
     if (live.length >= MAX_LIVE_TOKENS) {
@@ -86,7 +86,7 @@ export class TokenService {
     return this.#put(request, by, { replaces: null, manages });
   }
 
-  /** One with the same properties takes its place, from now on for as long; the old one ends in the same moment. */
+  /** Atomically revokes a token and creates one with the same rights and lifetime, starting now. */
   async rotate(id: TokenId, by: string): Promise<Answer<MadeToken>> {
     const known = this.#find(id);
     if (known === null) return unknown(id);

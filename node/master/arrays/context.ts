@@ -1,4 +1,4 @@
-/** What the parts of the master that handle arrays share. */
+/** The dependencies and helpers that the array intake, service and controller share. */
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ArrayView } from '../../arrays/view.ts';

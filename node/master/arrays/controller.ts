@@ -10,7 +10,7 @@ import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.
 import { expiresAtMs, releasable } from './limits.ts';
 
 const PERIOD_MS = 1000;
-/** Between two looks at a queue that had no room. */
+/** The delay before a full queue is checked again. */
 const REFILL_MS = 25;
 /** Proposals that share a commit. Small enough that heartbeats and other requests are served in between. */
 const CREATES_PER_STEP = 64;

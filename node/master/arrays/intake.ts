@@ -94,7 +94,7 @@ export class ArrayIntake {
       secrets: sealed.value,
       createdAtMs: clock.nowMs(),
     };
-    // The items of a range differ only in one number, so its ends stand for all of them.
+    // The items of a range differ only in one number, so validating the first and the last is enough.
     for (const index of range ? [0, size - 1] : [0]) {
       const valid = await this.#validate(array, index, range ? [rangeItem(range, index)] : items);
       if (!valid.ok) return valid;
@@ -158,7 +158,7 @@ export class ArrayIntake {
     });
   }
 
-  /** One at a time, so that concurrent requests cannot exceed a tenant's limits together. */
+  /** Commits are serialized, so that concurrent requests cannot exceed a tenant's limits together. */
   #commit(command: ArrayCommand, tenant: string, bytes: number): Promise<Answer<void>> {
     const { stateStore, propose, clock } = this.#deps;
     return this.#commits.take(async (): Promise<Answer<void>> => {

@@ -32,7 +32,7 @@ export class ArrayService {
     return outcome.ok ? findArray(stateStore, arrayId) : unavailable(outcome.error);
   }
 
-  /** Before a forced deletion of the task: its arrays would keep replacing the cancelled runs. */
+  /** Call it before force-deleting a task, whose arrays would otherwise keep replacing the cancelled runs. */
   async cancelAllOf(taskId: string): Promise<void> {
     for (const array of this.#deps.stateStore.arrays.all())
       if (array.header.spec.taskId === taskId && !isFinished(array)) await this.cancel(array.header.spec.id);

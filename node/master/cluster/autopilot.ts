@@ -1,7 +1,7 @@
 /**
- * Makes the Raft configuration follow the members table, one step at a time: new members become learners, those
- * that caught up become voters while an odd number of them is wanted, those that were removed leave, and a voter that
- * stays dead gives its place to another.
+ * Aligns the Raft configuration with the member table, one change at a time. New members become learners, and are
+ * promoted once they have caught up, aiming at an odd number of voters. Removed members leave the configuration, and a
+ * voter that stays unresponsive is replaced.
  */
 import { memberToPlan, planMembership } from '../../consensus/membership.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
@@ -10,13 +10,13 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 const PERIOD_MS = 250;
-/** Some heartbeats. */
+/** How long a removed node stays in the configuration: a few heartbeats. */
 const LEAVE_MS = 1_000;
 
 export interface AutopilotOptions {
-  /** How many members vote at most. */
+  /** The maximum number of voters. */
   readonly voters: number;
-  /** A voter that hasn't answered for so long is replaced, ms; null: never. */
+  /** A voter that is unresponsive for this many milliseconds is replaced; null means never. */
   readonly replaceVoterAfter: number | null;
 }
 
@@ -30,9 +30,9 @@ export interface AutopilotDependencies {
 export class Autopilot {
   readonly #options: AutopilotOptions;
   readonly #deps: AutopilotDependencies;
-  /** Nodes that were removed from the table, and since when (monotonic) they are on their way out. */
+  /** When each removed node was first seen to be still in the configuration (monotonic time). */
   readonly #leaving = new Map<NodeId, number>();
-  /** Voters that don't answer, and since when (monotonic). */
+  /** When each unresponsive voter stopped responding (monotonic time). */
   readonly #silent = new Map<NodeId, number>();
   #stops: Cancel[] = [];
   #busy = false;
@@ -88,7 +88,7 @@ export class Autopilot {
     });
   }
 
-  /** Which voters have been silent for too long. */
+  /** Returns a predicate for the voters that have been unresponsive for too long. */
   #judgeSilence({ configuration, progress }: ConsensusStatus): (id: NodeId) => boolean {
     const now = this.#deps.clock.monotonicMs();
     const silent = configuration.voters.filter((id) => progress.get(id)?.active === false);
@@ -99,8 +99,8 @@ export class Autopilot {
   }
 
   /**
-   * Removed nodes that answer stay in the configuration for a moment: once out of it they are sent nothing more,
-   * and would never hear that they were removed.
+   * Removed nodes that still respond stay in the configuration briefly. Once outside it they receive no entries, and
+   * would never learn of their removal.
    */
   #stillHearing({ configuration, progress }: ConsensusStatus): NodeId[] {
     const now = this.#deps.clock.monotonicMs();

@@ -92,7 +92,7 @@ export class LevelRaiser {
     const { self, stateStore, statusCache, clock } = this.#deps;
     if (id === self) return SUPPORTED_LEVEL;
     const heard = statusCache.get(id);
-    // A silent member may be in the middle of a rollback, so its last notice does not count.
+    // An unresponsive member may be in the middle of a rollback, so its last notice does not count.
     const isFresh =
       heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silenceMs(stateStore.members().length);
     return isFresh ? advertisedLevel(heard.notice) : BASE_LEVEL;

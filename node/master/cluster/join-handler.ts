@@ -1,4 +1,4 @@
-/** Who may put which row into the members table, and what is told to whom that is refused. */
+/** Authorizes and commits changes to the member table: joins, invitations, and new names or addresses. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { purposeOf } from '../../../protocols/join/index.ts';
@@ -33,7 +33,7 @@ export interface JoinHandlerDependencies {
 }
 
 type Request = Extract<ControlRequest, { readonly type: 'admit' | 'admit-joiner' }>;
-/** `api`: what a client of REST is told, where that is another than CONFLICT. */
+/** `api` is the error for REST clients, if it differs from CONFLICT. */
 type Admitted = Outcome<
   Member,
   { readonly code: string; readonly message: string; readonly api?: ApiFailure }
@@ -55,7 +55,7 @@ const TOO_OFTEN = {
   code: 'TOO_OFTEN',
   message: 'a member may change its name and addresses only once in 30 s; announce them again later',
 };
-/** Each change is kept in the log of every node for ever. */
+/** Changes are rate-limited, because each one adds an entry to every node's log. */
 const CHANGES = { burst: 4, perSecond: 1 / 30 };
 const NOT_AGAIN =
   'this node was removed from the cluster; to rejoin, create a join token for it with: fsched token create --join';
@@ -70,8 +70,8 @@ export class JoinHandler {
   }
 
   /**
-   * A member speaks for itself alone. For who isn't one yet speaks the proof that it showed: the word of the member who
-   * answered it would let each member admit anybody.
+   * A member may change only its own row. A joining node is admitted by its own token proof, and not on the word of
+   * the member that relays the request, because any member could otherwise admit any node.
    */
   async answer(from: NodeId, request: Request): Promise<ControlResponse> {
     const { member } = request;
@@ -85,7 +85,7 @@ export class JoinHandler {
     return { type: 'refused', code, message };
   }
 
-  /** Commits the node that was called in, and proved this join token. */
+  /** Commits an invited node, which has proved that it holds this join token. */
   async invited(tokenId: TokenId, member: NewMember, featureLevel = BASE_LEVEL): Promise<Answer<Member>> {
     if (!member.addresses.every(isDialable)) return fail({ code: 'CONFLICT', message: BAD_ADDRESS.message });
     const admitted = await this.#admit(tokenId, member, featureLevel);
@@ -94,11 +94,11 @@ export class JoinHandler {
     return fail(api);
   }
 
-  /** The new address or name of a member; also the founder's row, when it has put in none yet. */
+  /** Commits a member's new name or addresses, or the founder's first row. */
   async #announced(from: NodeId, member: NewMember): Promise<Admitted> {
     const { mesh, stateStore, clock } = this.#deps;
     const known = stateStore.member(from);
-    // The founder of a cluster, its master, stands in no table before it has put itself there.
+    // The founder is master before it has a row in the member table.
     if (member.id !== from || (!known && from !== mesh.id)) return fail(NOT_YOURSELF);
     const { mayVote, joinedBy, joinedAtMs } = known ?? {
       mayVote: true,
@@ -121,8 +121,8 @@ export class JoinHandler {
   }
 
   /**
-   * A use of the token. A member that never heard that it was let in is let in again as what it is: it announces what
-   * is new of it. What it proved once any member can bring again, as often as it likes.
+   * Consumes one use of the token. A member that missed the response to its join is accepted again with its row
+   * unchanged, because any member can replay a proof. It announces its changes separately.
    */
   async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<Admitted> {
     const { stateStore, clock } = this.#deps;

@@ -1,6 +1,6 @@
 /**
- * Who leads next: when it is asked for, and when the master is drained. A drained node may be elected none the less, so
- * this is looked at again and again.
+ * Transfers leadership on request, and when the master is drained. A drained node can still win an election, so that
+ * condition is checked periodically.
  */
 import type { Member } from '../../../protocols/schema/member.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -13,7 +13,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 const PERIOD_MS = 250;
-/** While a transfer that comes to nothing is under way nobody can write. */
+/** Failed transfers back off, because writes are blocked while a transfer is in progress. */
 const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
 
 export interface LeaderTransferDependencies {
@@ -24,7 +24,7 @@ export interface LeaderTransferDependencies {
   readonly logger: Logger;
 }
 
-/** A voter that is neither drained nor stops; null where there is none. */
+/** A voter that is neither drained nor stopping; null if there is none. */
 export const successorTo = (
   status: ConsensusStatus,
   { stateStore, statusCache }: Pick<LeaderTransferDependencies, 'stateStore' | 'statusCache'>,
@@ -53,7 +53,10 @@ export class LeaderTransfer {
     this.#stop?.();
   }
 
-  /** Begins to hand over; what comes of it is seen by who leads then. @param wanted null: whoever is best */
+  /**
+   * Starts a transfer without waiting for it. The caller sees the outcome by which node leads afterwards.
+   * @param wanted the new leader; null selects the best candidate
+   */
   begin(wanted: NodeId | null): Answer<Member> {
     const { consensus, stateStore } = this.#deps;
     const status = consensus.status();

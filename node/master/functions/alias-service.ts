@@ -30,13 +30,15 @@ export interface AliasChange {
   readonly canary?: { readonly version: number; readonly weight: number } | null | undefined;
   readonly description?: string | undefined;
   readonly url?: AliasUrl | null | undefined;
-  /** `CONFLICT` unless the alias has this revision; null: unless it does not exist yet. */
+  /**
+   * The change fails with `CONFLICT` unless the alias has this revision. Null requires that the alias does not exist.
+   */
   readonly ifRevision?: string | null | undefined;
 }
 
 export interface AliasView {
   readonly alias: Alias;
-  /** Number of the main version. For an alias that follows the newest version, the number that this has now. */
+  /** The number of the main version. For an alias that follows the newest version, it is that version's number. */
   readonly version: number;
   readonly canary: { readonly version: number; readonly weight: number } | null;
 }
@@ -94,7 +96,7 @@ export class AliasService {
     if (outcome.value.ok) return succeed(view);
     if (outcome.value.code === 'FULL')
       return conflict(`${key.functionName} has ${MAX_ALIASES_PER_FUNCTION} aliases, the limit; delete one`);
-    // Another change came first. The change is checked against that one's result.
+    // A concurrent change won. Validate this change again against the new state.
     if (!isDeepStrictEqual(stateStore.aliases.get(key), stored)) return this.put(key, change);
     return conflict(`a version of ${key.functionName} was deleted meanwhile; "fsched task list" lists them`);
   }
@@ -111,7 +113,7 @@ export class AliasService {
     return outcome.value.ok ? succeed(view) : this.delete(key, ifRevision);
   }
 
-  /** Loads the versions that gain the alias's calls, so that these find a process. A failure does not stop the move. */
+  /** Loads the versions that the alias will route to, to avoid cold starts. A failure does not stop the move. */
   async #preload(before: Alias | undefined, after: Alias): Promise<void> {
     const { stateStore, load, clock } = this.#deps;
     const newest = stateStore.versionsOf(after.functionName, after.tenant).at(-1)?.id;

@@ -1,4 +1,4 @@
-/** Takes a task out of the cluster: its row, its profiles and the times of its runs. Its runs that are over stay listed. */
+/** Deletes a task with its profiles and run times. Its finished runs stay listed. */
 import { referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -7,9 +7,9 @@ import type { Clock } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
-/** Whoever starts runs as fast as they are cancelled is to be stopped first. */
+/** Bounds the attempts, because a client may submit runs as fast as they are cancelled. */
 const MAX_ROUNDS = 5;
-/** Cancelled at a time, so that a long queue leaves room for the proposals of others. */
+/** Runs are cancelled in batches, so that a long queue does not starve other proposals. */
 const AT_ONCE = 64;
 
 export interface DeleteTaskDependencies {
@@ -21,7 +21,7 @@ export interface DeleteTaskDependencies {
 
 export interface DeletedTask {
   readonly task: Task;
-  /** Ids of the runs that were cancelled for it. */
+  /** The ids of the runs that the deletion cancelled. */
   readonly cancelledRuns: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'],
   return fail({ code: 'CONFLICT', message });
 }
 
-/** @param request `force`: runs that wait or run are cancelled, rather than keep the task */
+/** With `force`, queued and running runs are cancelled. Otherwise they block the deletion. */
 export async function deleteTask(
   { id, force }: { readonly id: string; readonly force: boolean },
   { stateStore, propose, cancel, clock }: DeleteTaskDependencies,
@@ -50,7 +50,7 @@ export async function deleteTask(
       const answers = await Promise.all(active.slice(0, AT_ONCE).map(({ spec }) => cancel(spec.id)));
       for (const answer of answers) {
         if (answer.ok) cancelledRuns.push(answer.value.spec.id);
-        // It may have ended by itself meanwhile.
+        // The run may have finished in the meantime.
         else if (answer.error.code !== 'CONFLICT' && answer.error.code !== 'NOT_FOUND') return answer;
       }
     }

@@ -1,4 +1,4 @@
-/** What an update makes of a stored version, and what one version drops of another. Pure. */
+/** Applies an update to a stored version, and finds the settings that a new version drops. Pure. */
 
 import { extname } from 'node:path';
 import {
@@ -58,7 +58,7 @@ function imageStartOf({ deployment, command, settings }: Task, changes: Settings
   return { handler: image.handler ?? null, command: command === commandOfImage(image) ? null : command };
 }
 
-/** The stored settings that say what to start, as far as they fit the changes. */
+/** The stored settings that select what to start, except those that conflict with the changes. */
 function startOf(base: Task, changes: SettingsPatch): SettingsPatch {
   const { deployment, entry, command } = base;
   if (changes.image || deployment?.image) return imageStartOf(base, changes);
@@ -81,7 +81,10 @@ function startOf(base: Task, changes: SettingsPatch): SettingsPatch {
   return { entry, ...(fits && { command }) };
 }
 
-/** All settings of the updated version. The concurrency limit belongs to the function, so only a change names it. */
+/**
+ * All settings of the updated version. The concurrency limit belongs to the function, so it is included only if the
+ * update changes it.
+ */
 export function patchConfig(base: Task, changes: SettingsPatch): FunctionConfig {
   const { environment, max_running: _limit, ...stored } = configOf(base);
   return withoutNulls({
@@ -130,7 +133,7 @@ export function withoutShadowed(task: Task, secrets: Named): Task {
   return { ...rest, ...(plain.length > 0 && { environment: plain }) };
 }
 
-/** The limits of all secrets of one version, which an update reaches in several requests. */
+/** Checks the limits on all secrets of a version together, because updates can add secrets in several requests. */
 export function checkSecrets(secrets: readonly Secret[]): Outcome<void, string> {
   const { files = [], variables = [] } = Object.groupBy(secrets, ({ name }) =>
     variableOf(name) === null ? 'files' : 'variables',

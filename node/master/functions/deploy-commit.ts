@@ -32,7 +32,7 @@ export interface CommitDependencies {
   readonly propose: Propose;
 }
 
-/** A request that supplies secrets is always new. Otherwise its sender could have a guess confirmed. */
+/** A request that supplies secrets always creates a version. Otherwise its sender could confirm a guessed secret. */
 export function isUnchanged(
   newest: Task | undefined,
   task: Task,
@@ -45,7 +45,7 @@ export function isUnchanged(
   return opened.ok && isDeepStrictEqual(opened.value, secrets);
 }
 
-/** Whoever updates or rolls back expects callers to notice, but those of an alias do not. */
+/** Warns that an update or rollback does not reach the callers of aliases that point to other versions. */
 function pinnedAliases(stateStore: StateStore, task: Task): string[] {
   const pinned = stateStore.aliases
     .ofFunction(task.name, tenantOf(task))

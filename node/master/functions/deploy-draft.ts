@@ -47,7 +47,7 @@ interface Sketch {
   readonly task: Task;
   readonly secrets: readonly Secret[];
   readonly declared: Inspection['declared'];
-  /** Those of the version that an update starts from. */
+  /** The dependencies of the version that an update starts from. */
   readonly inherited: Dependencies | null;
   readonly warnings: readonly string[];
   /** An image that was resolved for this version. */
@@ -73,7 +73,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
   const previous = newest ?? deps.stateStore.taskNamed(task.name, request.tenant);
-  // An update drops only what it was asked to.
+  // An update drops only what the request names, so it needs no warning.
   const dropped =
     'changes' in request && request.from === undefined ? [] : droppedSince(previous, task, secrets);
   const warning = `the previous version had settings that this one lacks: ${dropped.join(', ')}`;

@@ -50,7 +50,7 @@ export class DeployService {
     this.#committer = new VersionCommitter(dependencies);
   }
 
-  /** The deployments of an earlier master ended with it. */
+  /** Discards the staged versions of an earlier master, whose deployments cannot continue. */
   start(): void {
     for (const task of this.#deps.stateStore.tasks()) if (task.staged) void this.#deps.discard(task.id);
   }
@@ -63,7 +63,7 @@ export class DeployService {
     return openSecrets(task, this.#deps);
   }
 
-  /** Validates a request, and tells what it would replace. */
+  /** Validates a request, and reports what it would replace. */
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
@@ -71,7 +71,9 @@ export class DeployService {
     return succeed({ name: task.name, replaces: this.#newestVersion(task), dropped, warnings });
   }
 
-  /** Prepares and commits one version. The updates of a function take turns, so that each starts from the one before. */
+  /**
+   * Prepares and commits one version. Updates of a function are serialized, so that each builds on the previous one.
+   */
   async deploy(
     request: VersionRequest,
     onProgress?: OnProgress,
@@ -180,7 +182,7 @@ export class DeployService {
     const fits = this.#committer.checkQuota([task]);
     const row = fits.ok ? await this.#committer.seal(task, pending) : fits;
     if (!row.ok) return row;
-    // A process is told its version when it starts, and is replaced if that turns out to be another.
+    // A process gets its version number at start-up, and is replaced if the committed number differs.
     const version = (this.#newestVersion(task) ?? 0) + 1;
     const outcome = await this.#deps.propose({
       type: 'task-create',

@@ -44,7 +44,7 @@ export interface UpdateRequest extends CommonRequest {
   /** Each replaces the stored secret of its name. */
   readonly secrets?: readonly Secret[];
   readonly removedSecrets?: readonly string[];
-  /** Whoever changes a version that keeps its secrets can make it reveal them, so that takes more than a deploy. */
+  /** A changed version could reveal the secrets that it inherits, so keeping them needs more than the deploy scope. */
   readonly mayKeepSecrets: boolean;
 }
 

@@ -22,7 +22,7 @@ export async function verifyVersion(
   const replaced = previous?.id === task.id ? undefined : previous;
   const result = await load(task.id, { replaces: replaced?.id, signal });
   if (result.type === 'loaded') return succeed({ verification: 'loaded', warnings: [] });
-  // Asked now and not remembered: whether a handler loads can depend on something outside, such as a database.
+  // Load the previous version again, because success can depend on something external, such as a database.
   const other = replaced?.deployment?.handler ? await load(replaced.id, { signal }) : null;
   if (signal.aborted)
     return fail({

@@ -146,8 +146,8 @@ function sizeOf(value: unknown): number | null {
 }
 
 /**
- * A call has size 0 if an unsized profile describes it. So has a call without any input, unless a handler that is known
- * to have sizes falls back to its own default.
+ * A call has size 0 if an unsized profile describes it. So does a call without any input, unless the handler is known
+ * to have sizes, in which case it uses a default of its own.
  */
 function guess({ settings, deployment }: SizedTask, call: Call, inputSize: number): SizedCall {
   const { parameters, files } = call;

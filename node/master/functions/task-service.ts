@@ -1,4 +1,4 @@
-/** Uploads: a file on the disks of a majority first, then a row in the tasks table. */
+/** Creates tasks from uploads. The file is stored at a quorum before the task is committed. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { FileShelf } from '../../../protocols/blob/index.ts';
@@ -79,8 +79,8 @@ export class TaskService {
   }
 
   /**
-   * The same file under the same name is the same task, with all that was measured of it, as long as nothing newer has that
-   * name. One that has secrets is always new: who guesses a secret could else have it confirmed.
+   * Uploading the same file and settings as the function's newest version returns that version, with its measurements.
+   * An upload with secrets always creates a version, because a caller could otherwise confirm a guessed secret.
    */
   async create(upload: Upload): Promise<Answer<Task>> {
     const { stateStore } = this.#deps;
@@ -201,7 +201,7 @@ export class TaskService {
     return this.#limited(task, maxRunning);
   }
 
-  /** How many runs of its function there may be at a time; null: as many as there is room for. */
+  /** Sets the concurrency limit of the task's function; null removes it. */
   async limit(taskId: string, maxRunning: number | null): Promise<Answer<void>> {
     const outcome = await this.#deps.propose({ type: 'task-limit', taskId, maxRunning });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -209,14 +209,14 @@ export class TaskService {
     return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
   }
 
-  /** Its function has the limit that was asked for with it, if one was. */
+  /** Applies the concurrency limit of the upload, if it has one. */
   async #limited(task: Task, maxRunning = task.maxRunning): Promise<Answer<Task>> {
     if (maxRunning === undefined || maxRunning === task.maxRunning) return succeed(task);
     const limited = await this.limit(task.id, maxRunning);
     return limited.ok ? succeed({ ...task, maxRunning }) : limited;
   }
 
-  /** How the file that is started begins. */
+  /** Returns the first bytes of the file to start, which may be inside an archive. */
   async #lookInto(
     fileName: string,
     sha256: string,
@@ -236,7 +236,7 @@ export class TaskService {
   }
 }
 
-/** Why no process can stand ready for a task; null: one can. */
+/** Why the task cannot have pre-warmed processes; null if it can. */
 function obstacleToWarm(command: string | null, hasSecrets: boolean): string | null {
   if (hasSecrets)
     return 'a pre-warmed process cannot receive secrets: leave out "warm" or the task\'s secrets';

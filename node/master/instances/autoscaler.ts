@@ -1,6 +1,7 @@
 /**
- * Sizes each function's budget of processes to the load that routers report. It grows as soon as a report or free capacity allows, and reviews
- * everything else periodically. A new master needs no handover: the table and the next reports are all its state.
+ * Sizes each function's budget of processes to the load that routers report. A budget grows as soon as a report or
+ * free capacity allows, and everything else is reviewed periodically. A new master needs no handover: the instance
+ * table and the next reports are all its state.
  */
 import type { LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -93,7 +94,7 @@ export class Autoscaler {
     return false;
   }
 
-  /** One block at a time: by the tenants' fair share, then to the function with the fewest. */
+  /** Grants one block at a time, ordered by the tenants' fair share and then by the fewest active processes. */
   #grow(mayGrow: (scaler: FunctionScaler) => boolean): void {
     const { demands } = this.#deps;
     const order = (a: FunctionScaler, b: FunctionScaler): number =>

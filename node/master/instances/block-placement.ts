@@ -1,6 +1,6 @@
 /** Decides where a function gets its next block of processes, and how large that is. Pure. */
 
-/** A function can take one more call than it has needed, without waiting for the master. */
+/** With this minimum, a function can take one extra call without waiting for the master. */
 const MIN_BLOCK = 2;
 
 /** One LLC domain that can run the function. */
@@ -10,7 +10,7 @@ export interface Candidate {
   readonly held: number;
   /** The processes that its CPUs and memory make useful there. */
   readonly useful: number;
-  /** Above 0 if its guarantee cannot be had there. */
+  /** Above 0 if the function's cache guarantee does not fit there. */
   readonly guaranteeCost: number;
   /** How busy the domain is with all work, per CPU. */
   readonly load: number;
@@ -21,7 +21,7 @@ export interface Candidate {
 export interface Need {
   /** The processes that the present calls would occupy. */
   readonly processes: number;
-  /** What the maximum of instances still allows. */
+  /** How many more processes the function's maximum allows. */
   readonly room: number;
   /** Whether a block is exactly one process, so that limits count no more than is used. */
   readonly isExact: boolean;

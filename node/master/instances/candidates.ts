@@ -1,4 +1,4 @@
-/** Describes the LLC domains as places for one function version, from its blocks and what its nodes have measured. */
+/** Rates the LLC domains as candidates for one function version, from its blocks and its nodes' measurements. */
 import { type FunctionUse, type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -11,7 +11,7 @@ import type { Guarantees } from './guarantees.ts';
 import type { InstanceLedger } from './ledger.ts';
 import type { Loads } from './loads.ts';
 
-/** How much a CPU of runs, which yield to calls, and a quiet function weigh against a CPU of calls. */
+/** The load of one CPU of runs (which yield to calls) and of one block, relative to one CPU of calls. */
 const WEIGHT = { runs: 0.5, block: 0.02 };
 /** Loads that differ by less are equal, so that the entry node wins among domains that are about as busy. */
 const LOAD_STEP = 0.05;
@@ -38,7 +38,7 @@ export function heldByDomain(blocks: readonly Instance[]): Map<string, number> {
 export class Candidates {
   readonly #task: Task;
   readonly #deps: CandidatesDependencies;
-  /** By domain, as its node last reported. */
+  /** The number of useful processes by domain, as its node last reported. */
   readonly #useful = new Map<string, number>();
   #cpuShare: number | null = null;
 
@@ -52,14 +52,14 @@ export class Candidates {
     if (processes !== undefined) this.#useful.set(keyOf({ node, domain }), processes);
   }
 
-  /** The processes of these blocks that their nodes have a use for. */
+  /** How many processes of these blocks their nodes can use. */
   effective(blocks: readonly Instance[]): number {
     return heldByDomain(blocks)
       .entries()
       .reduce((sum, [key, held]) => sum + Math.min(held, this.#useful.get(key) ?? held), 0);
   }
 
-  /** A block that its node has no use for. */
+  /** A block whose processes its node cannot use. */
   surplus(blocks: readonly Instance[]): Instance | undefined {
     const held = heldByDomain(blocks);
     return blocks.findLast((block) => {

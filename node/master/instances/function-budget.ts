@@ -19,7 +19,7 @@ import type { NodeConditions } from './node-conditions.ts';
 
 /** A node that could not start the function is avoided for this long. */
 const UNFIT_MS = 5_000;
-/** A quiet function is predicted again this often. */
+/** How often the prediction for an idle function is refreshed. */
 const PREDICTION_MS = 2_000;
 
 interface Unfit {
@@ -47,7 +47,7 @@ export class FunctionBudget {
   readonly candidates: Candidates;
   readonly #deps: FunctionScalerDependencies;
   readonly #unfit = new Map<NodeId, Unfit>();
-  /** Of the latest calls. */
+  /** The input size of the latest calls. */
   #inputSize: number | null;
   #typical: { readonly spec: RunSpec; readonly atMs: number } | null = null;
 
@@ -111,7 +111,7 @@ export class FunctionBudget {
     };
   }
 
-  /** Its replacement does not wait for its calls, so that a drain or a stop delays no other call. */
+  /** A leaving block does not count against the maximum, so that a drain or a stop does not delay its replacement. */
   #isLeaving({ state, assignment }: Instance): boolean {
     return (
       state === 'draining' &&
@@ -173,7 +173,7 @@ export class FunctionBudget {
     return { ...placement, term: this.#deps.term(), attempt: 1, atMs: this.#deps.clock.nowMs() };
   }
 
-  /** Forgets an old prediction, and nodes that may be tried again. */
+  /** Expires the cached prediction, and the nodes that may be tried again. */
   expire(nowMs: number): void {
     if (this.needed > 0 || nowMs - (this.#typical?.atMs ?? nowMs) >= PREDICTION_MS) this.#typical = null;
     for (const [node, { untilMs }] of this.#unfit) if (untilMs <= nowMs) this.#unfit.delete(node);

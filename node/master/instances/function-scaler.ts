@@ -19,7 +19,7 @@ import { isLost, scaleDown } from './scale-down.ts';
 /** After a release, the function lets the runs of its own tenant go first for this long. */
 const DEFER_MS = 1_000;
 
-/** Whether other work waits for a CPU, and for a place under a limit that the function counts against. */
+/** Whether other work waits for a CPU, or for a slot under a limit that the function counts against. */
 export interface Contention {
   readonly forCpu: boolean;
   readonly forLimit: boolean;
@@ -42,7 +42,10 @@ export class FunctionScaler {
     this.budget = new FunctionBudget(task, dependencies);
   }
 
-  /** Whether it competes with the queued runs and comes before them: by fair share, and in one tenant for its first block. */
+  /**
+   * Whether the function competes with queued runs and has priority over them. Fair share decides between tenants.
+   * Within one tenant, only the function's first block has priority.
+   */
   get overtakesRuns(): boolean {
     const { isLimited, isReserved } = this.budget.policy;
     if (!isLimited && !isReserved) return false;
@@ -72,7 +75,7 @@ export class FunctionScaler {
     return hasGrown;
   }
 
-  /** Keeps its blocks although it has no calls. */
+  /** Retains the function's blocks until disposal, even without calls. */
   hold(): Disposable {
     this.#holds += 1;
     return { [Symbol.dispose]: () => void this.#holds-- };
@@ -85,7 +88,7 @@ export class FunctionScaler {
       if (block.assignment.node === node) void this.#deps.ledger.update(block, { state: 'draining' });
   }
 
-  /** Gives it its minimum and, on each domain, as many processes as `model` has there. It ends up with at least one. */
+  /** Places the minimum and, on each domain, as many processes as `model` has there. It places at least one. */
   placeLike(model: readonly Instance[]): void {
     const { ledger, nodes } = this.#deps;
     const { budget } = this;
@@ -238,7 +241,7 @@ export class FunctionScaler {
       });
   }
 
-  /** Why it cannot grow. */
+  /** Why the function cannot grow. */
   explain(): Shortage {
     const { isReserved } = this.budget.policy;
     const { demands, awaitsBuild } = this.#deps;

@@ -1,6 +1,7 @@
 /**
  * Corrects the predicted ways of one guarantee by the CPU time of its calls, as PARTIES does (Chen, Delimitrou and
- * Martínez, ASPLOS 2019). A miss gains a way. Room to spare gives one back, and that step is undone if it hurts. Pure.
+ * Martínez, ASPLOS 2019). Missing the target adds a way. Enough slack gives one back, and that step is undone if the
+ * target is then missed. Pure.
  */
 
 /** Calls per decision. */
@@ -9,13 +10,15 @@ export const WINDOW = 32;
 const [LOW, MIDDLE, HIGH] = [9, 16, 22];
 /** A way is given back while less than this share of the allowed slowdown is used. */
 const SPARE_SHARE = 0.5;
-/** So many gained ways must together save `LEAST_GAIN`. Otherwise something other than cache causes the miss. */
+/**
+ * This many added ways must together save `MIN_GAIN`. Otherwise something other than cache causes the missed target.
+ */
 const MAX_FUTILE_GAINS = 3;
 const LEAST_GAIN = 0.01;
 /** After a step that was undone, no way is given back for this long. */
 const HOLD_MS = 600_000;
 
-/** What the calls of a window had in common. */
+/** The conditions that all calls of a window share. */
 export interface Conditions {
   readonly inputSize: number;
   readonly ways: number;
@@ -23,7 +26,7 @@ export interface Conditions {
   readonly predictedSlowdown: number;
   /** The benchmark's time with the whole cache; null unless it was timed at this input size. */
   readonly benchmarkMs: number | null;
-  /** False while the guarantee has fewer ways than it asked for, or the fewest possible. */
+  /** False while the guarantee has fewer ways than it requested. `canGiveBack` is also false at the minimum. */
   readonly canGain: boolean;
   readonly canGiveBack: boolean;
 }
@@ -41,13 +44,13 @@ export class WayCorrection {
     | null = null;
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** The prediction has changed, so it is no longer known that fewer ways are enough. */
+  /** Call it when the prediction changes, because it is then no longer known that fewer ways are enough. */
   distrust(): void {
     this.offset = Math.max(0, this.offset);
     this.#lastStep = null;
   }
 
-  /** Takes a call that had exactly `conditions.ways`, enforced and to its function alone. */
+  /** Records a call whose function had exactly `conditions.ways` enforced, exclusive ways. */
   add(cpuMs: number, conditions: Conditions, nowMs: number): void {
     if (conditions.inputSize !== this.#conditions?.inputSize) {
       this.#referenceMs = null;

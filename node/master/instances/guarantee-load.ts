@@ -42,5 +42,5 @@ export class ComputeLoad {
   }
 }
 
-/** The share of the variance that survives averaging over a period, for calls that last so many periods. */
+/** The fraction of the variance that survives averaging over a period, for calls that last `length` periods. */
 const smoothing = (length: number): number => (length < 1 ? length * (1 - length / 3) : 1 - 1 / (3 * length));

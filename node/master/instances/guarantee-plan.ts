@@ -1,4 +1,4 @@
-/** What one function's guarantee on one LLC domain should hold, from its prediction and its measured calls. Pure. */
+/** Sizes one function's guarantee on one LLC domain, from its prediction and its measured calls. Pure. */
 import type { Prediction } from '../../../predictor/types.ts';
 import type { CallSample } from '../../../protocols/schema/instance.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
@@ -13,12 +13,12 @@ export interface Forecast {
   readonly curve: Prediction;
   readonly inputSize: number;
   readonly maxSlowdown: number;
-  /** For one process. */
+  /** The ways that one process needs. */
   readonly needed: number;
 }
 
 export class GuaranteePlan {
-  /** Its last review, its last change of ways and the last call there, by the monotonic clock. */
+  /** The times of the last review, the last change of ways and the last call, by the monotonic clock. */
   reviewedAtMs: number;
   changedAtMs: number;
   calledAtMs: number;
@@ -63,10 +63,10 @@ export class GuaranteePlan {
     return this.#wantedWays;
   }
 
-  /** Records what it got after `wantedWays`, to judge the next calls by. */
+  /** Records the ways that were granted after `wantedWays`, as the basis for judging the next calls. */
   granted(ways: number, { curve, inputSize, maxSlowdown }: Forecast, domain: DomainOffer): void {
     this.isShort = ways < this.#neededWays;
-    // Calls with ways that it is about to give back say nothing about that step.
+    // Calls that still have the ways being given back say nothing about that step.
     this.#conditions = null;
     if (ways > this.#wantedWays) return;
     const isTimed = curve.mode === 'BENCHMARKED' && curve.isSimulated !== true;

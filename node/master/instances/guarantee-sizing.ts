@@ -16,7 +16,7 @@ export function neededWays(curve: Prediction, domain: DomainOffer, maxSlowdown: 
   return expected > maxSlowdown ? null : waysOn(domain, needed);
 }
 
-/** The predicted slowdown of one process with so many ways, relative to the physical cache. */
+/** The predicted slowdown of one process with the given ways, relative to the physical cache. */
 export function slowdownWith({ slowdown }: Prediction, domain: DomainOffer, ways: number): number {
   return (slowdown[Math.max(1, Math.floor(ways)) - 1] ?? 1) * reserveSlowdown(slowdown, domain.reservedWays);
 }

@@ -85,7 +85,7 @@ export class Guarantees {
         (sum, each) => sum + (each.state === 'draining' ? 0 : processesOf(each)),
         0,
       );
-      // A change of one record changes the offers, so they are read anew for each.
+      // Changing one record changes the offers, so they are read again for each.
       const domain = domains().find((each) => keyOf(each) === key);
       if (!hasTarget || processes === 0 || domain?.isPartitioned === false) this.#drain(record);
       else if (domain !== undefined) this.#maintain({ task, spec, domain, processes, record });

@@ -1,4 +1,4 @@
-/** The master's end of the messages from routers and from the nodes of instances. It also commits usage in batches. */
+/** Handles the master's messages from routers and from nodes with instances. It also commits usage in batches. */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -31,7 +31,7 @@ export interface InstanceServiceDependencies
     Omit<GuaranteesDependencies, 'ledger' | 'demands' | 'clock' | 'random' | 'stateStore' | 'logger'>,
     LedgerDependencies {
   readonly dispatcher: Pick<Dispatcher, 'orderFor'>;
-  /** Takes what nodes have measured, for the placement of runs. */
+  /** Receives the nodes' measurements, for the placement of runs. */
   readonly onUses: (from: NodeId, uses: readonly FunctionUse[]) => void;
   readonly logger: Logger;
 }

@@ -1,4 +1,7 @@
-/** The instance table as it will be once the master's proposals are applied. It keeps the scheduler's reservations in step. */
+/**
+ * The instance table as it will be once the master's proposals are applied. It keeps the scheduler's reservations in
+ * step.
+ */
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fenceOf, type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
 import { policyOf } from '../../invoke/policy.ts';

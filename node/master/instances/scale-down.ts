@@ -3,7 +3,7 @@ import type { InstanceState } from '../../../protocols/schema/instance.ts';
 
 /** Without contention a CPU reservation outlasts short pauses, so that sparse calls do not each cause commits. */
 const RELEASE_AFTER_MS = 5_000;
-/** While other work waits for its CPU or its place under a limit, a busy block returns that this often. */
+/** While other work waits for its CPU or its slot under a limit, a busy block is released after this time. */
 const TIME_SLICE_MS = 3_000;
 /** Counted from when the node's gossip has become too old for placement. */
 const LOST_AFTER_MS = 5_000;
@@ -12,9 +12,9 @@ export interface Situation {
   readonly state: InstanceState;
   /** Its node is drained or stopping. */
   readonly mustLeave: boolean;
-  /** For how long its node has been unresponsive. */
+  /** How long its node has been unresponsive. */
   readonly silentMs: number;
-  /** For how long the load has not needed it. */
+  /** How long the load has not needed it. */
   readonly unusedMs: number;
   readonly activeMs: number;
   /** Infinite for a block that the minimum retains. */

@@ -1,6 +1,6 @@
 /**
- * Loads a version's handler without calling it. The processes are ordinary instances, on the nodes that serve the version
- * that it replaces, so they take over its calls without a cold start.
+ * Loads a version's handler without calling it. The processes are ordinary instances on the nodes that serve the
+ * replaced version, so they take over its calls without a cold start.
  */
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
@@ -18,7 +18,7 @@ const PLACE_WAIT_MS = 1_000;
 const MAX_MISSES = 2;
 /** After the first process, the others get three times as long as it took, and at least this. */
 const MIN_WARM_UP_MS = 10_000;
-/** Above the limits of a node for fetching and loading, which normally end the wait. */
+/** Longer than a node's own time limits for fetching and loading, which normally end the wait. */
 const LIMIT_MS = 1_260_000;
 
 export type LoadResult =

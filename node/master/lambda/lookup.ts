@@ -23,7 +23,7 @@ export interface Found {
   /** False: a published version was asked for, even if it is also the newest. */
   readonly isLatest: boolean;
   readonly alias: Alias | null;
-  /** Of the alias, or else of the function. */
+  /** The tags, URL and permissions of the alias, or else of the function. */
   readonly resource: LambdaResource;
 }
 

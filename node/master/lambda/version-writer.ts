@@ -103,7 +103,7 @@ export class VersionWriter {
     const file = change.code ? await this.#deps.files.upload(target.tenant, change.code) : succeed(task);
     if (!file.ok) return file;
     const { sha256 } = file.value;
-    // A tag may have moved.
+    // An image is always deployed again, because its tag may have moved.
     if (
       change.configuration.image === undefined &&
       sha256 === task.sha256 &&
@@ -184,7 +184,7 @@ export class VersionWriter {
         amend: (task) => finish({ ...task, lambda: markOf(latest, configuration, publish) }),
       });
     let deployed = await deploy(hasNewCode && hasSourceHandler(latest) ? latest.lambda?.handler : handler);
-    // Nor need it have the handler. As on Lambda, calls fail until the code follows.
+    // The old code may lack the new handler. As on Lambda, calls then fail until the code is updated.
     if (
       !deployed.ok &&
       deployed.error.code === 'BAD_REQUEST' &&

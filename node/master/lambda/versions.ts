@@ -94,7 +94,8 @@ export function markOf(
 }
 
 /**
- * What a version that fsched derives from `base` keeps of its mark. It is published, and replaces no other.
+ * The Lambda metadata that a version inherits when fsched derives it from `base`. It counts as published, and replaces
+ * no other version.
  * @param kept the secrets that stay. Lambda's API must not show a secret that replaces one of its variables.
  */
 export function inheritedMark(

@@ -1,7 +1,7 @@
 /**
- * Profiles input sizes that runs came with and that are far from all that were measured, while the cluster has nothing
- * else to do. There is one at a time, by simulation, so it takes one way and one CPU. It is given up as soon as a run
- * waits, or its node takes no more runs. A master that is lost can't give it up: the next one ends what it left.
+ * Uses idle capacity to profile input sizes that occurred in runs and are far from every measured size. It runs one
+ * simulation at a time, which takes one way and one CPU. The simulation is cancelled as soon as a run is queued or its
+ * node stops taking runs. A new master cancels any that its predecessor left.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../lib/ports.ts';
@@ -14,15 +14,15 @@ import {
 import { nextToProfile, type Unprofiled } from './profiling-plan.ts';
 
 const CHECK_PERIOD_MS = 15_000;
-/** So many failures are remembered, the latest. */
+/** The number of recent failures that are remembered. */
 const MOST_FAILURES = 1024;
-/** Begins the keys of its runs, by which the next master knows them. */
+/** The prefix of the idempotency keys, by which the next master recognizes background runs. */
 const KEY = 'background-profiling ';
 
 const ONE_WAY = { ways: 1, pinnedTo: null, sensitive: true, measure: null };
 
 export interface BackgroundProfilerOptions extends BenchmarkServiceOptions {
-  /** `idle`: while no run waits, and where a CPU and ways are free. */
+  /** `idle` profiles only while no run is queued, on a domain with a free CPU and free ways. */
   readonly backgroundProfiling: 'off' | 'idle';
 }
 
@@ -35,7 +35,7 @@ export class BackgroundProfiler {
   readonly #options: BackgroundProfilerOptions;
   readonly #deps: BackgroundProfilerDependencies;
   readonly #benchmarks: BenchmarkService;
-  /** In the order in which they failed. */
+  /** The failed sizes, oldest first. */
   readonly #failures = new Set<string>();
   #current: AbortController | null = null;
   #stops: Cancel[] = [];
@@ -74,20 +74,20 @@ export class BackgroundProfiler {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Those of any master that aren't over. */
+  /** The unfinished background runs, including those of earlier masters. */
   #runs(): readonly Run[] {
     return this.#deps.stateStore
       .activeRuns()
       .filter(({ spec }) => spec.purpose === 'benchmark' && spec.idempotencyKey?.startsWith(KEY));
   }
 
-  /** A node that is drained or stops waits for its runs. */
+  /** Whether a background run delays a node that is draining or stopping. */
   #isInTheWay(): boolean {
     const nodes = this.#runs().map(({ assignment }) => assignment?.node);
     return this.#deps.domains().some(({ node, takesRuns }) => takesRuns === false && nodes.includes(node));
   }
 
-  /** Where it could be measured at once. */
+  /** The domains on which a simulation could start now. */
   #freeDomains(): readonly DomainOffer[] {
     const { domains, statusCache } = this.#deps;
     return domains().filter(

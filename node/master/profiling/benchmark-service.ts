@@ -1,9 +1,9 @@
 /**
- * Benchmarks: the task with as many way counts as it takes to know its curve, one after the other on one LLC domain,
- * then one profile. Where one execution told the whole curve, one more at half the input size makes a second profile:
- * how the working set grows is seen from two sizes only. Where ways can be held, two runs then tell what a miss costs
- * that was simulated. Each measurement is a run like any other, so it is placed, limited, recorded, and can be
- * cancelled like one.
+ * Runs benchmarks. A benchmark executes the task with as many way counts as its curve needs, one after another on one
+ * LLC domain, and commits a profile. If one execution yields the whole curve, a second profile is measured at half the
+ * input size, because two sizes show how the working set grows. Where ways are enforced, two real runs then calibrate
+ * the cost of a simulated miss. Each measurement is an ordinary run, so it is placed, limited, recorded and cancelled
+ * like one.
  */
 
 import { nextWays } from '../../../predictor/adaptive-ways.ts';
@@ -39,14 +39,14 @@ import {
 } from './profiler-choice.ts';
 import { type Failure, judge, pointOf, type Reading } from './readings.ts';
 
-/** A simulated run is given up after so many times its expected time, but not before the least: what hangs must end. */
+/** A simulation times out after this multiple of its expected time, but no sooner than `MIN_SIMULATION_MS`. */
 const OVERTIME = 3;
 const LEAST_SIMULATED_MS = 60_000;
 /** A runtime calls the handler at least twice, and starts further calls for at most this long. */
 const REPEAT_MS = 15_000;
 
 export interface BenchmarkServiceOptions {
-  /** Time limit of a run that asks for none. */
+  /** The default time limit of a run. */
   readonly timeLimitMs: number;
 }
 
@@ -55,7 +55,7 @@ export interface BenchmarkServiceDependencies {
   readonly statusCache: NodeStatusCache;
   readonly domains: () => readonly DomainOffer[];
   readonly runs: Pick<RunService, 'measure'>;
-  /** Resolves with the run once it is over. */
+  /** Resolves with the run once it has finished. */
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly propose: Propose;
@@ -64,13 +64,13 @@ export interface BenchmarkServiceDependencies {
   readonly clock: Clock;
 }
 
-/** One benchmark, on its way. */
+/** The parameters of one benchmark in progress. */
 interface Course extends InstrumentChoice {
   readonly request: SizedBenchmark;
   readonly signal: AbortSignal;
-  /** Of the program by itself, seconds. */
+  /** The duration of the baseline run, without a profiler, in seconds. */
   readonly alone: number;
-  /** That it got then; null: not known. */
+  /** The memory pages that the baseline run used; null if unknown. */
   readonly pages: number | null;
   /** Null below the feature level of `cacheHierarchy`. */
   readonly hierarchy: Hierarchy | null;
@@ -89,9 +89,9 @@ const TWO_RUNS = 'two runs that calibrate the cost of a simulated miss';
 
 interface Curve {
   readonly points: readonly ProfilePoint[];
-  /** With more ways than the cache has; null: no single execution told the whole curve. */
+  /** The points with more ways than the cache has; null unless a single execution yielded the whole curve. */
   readonly beyond: readonly ProfilePoint[] | null;
-  /** Of the last execution. */
+  /** The details of the last execution. */
   readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls'>;
 }
 
@@ -104,7 +104,7 @@ export class BenchmarkService {
     this.#deps = dependencies;
   }
 
-  /** An abort of `signal` cancels the run that is under way. Only a whole curve becomes a profile. */
+  /** Aborting `signal` cancels the run in progress. Only a complete curve becomes a profile. */
   async benchmark(asked: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
     const { stateStore, statusCache } = this.#deps;
     const task = taskOf(stateStore, asked);
@@ -148,7 +148,10 @@ export class BenchmarkService {
     );
   }
 
-  /** Of nodes that take runs and have its interpreter; where none does, a measurement waits or fails anywhere. */
+  /**
+   * The domains of nodes that take runs and can start the task. If there are none, the conditions are relaxed one by
+   * one, and the measurement waits or fails.
+   */
   #domains(request: SizedBenchmark): readonly DomainOffer[] {
     const { domains, statusCache, stateStore } = this.#deps;
     const task = stateStore.task(request.taskId) ?? {};
@@ -170,11 +173,11 @@ export class BenchmarkService {
     const halved = curve.value.beyond === null ? null : this.#halved(course);
     const smaller = halved && (await this.#tryAlone(halved));
     const half = smaller?.ok ? await this.#curve(smaller.value) : smaller;
-    // Whoever hangs up wants none of it.
+    // Store nothing if the client has disconnected.
     if (course.signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
     const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
     const kept = await this.#keep(course, curve.value, note);
-    // What the client asked for is there, whatever becomes of the rest.
+    // The requested profile is stored, so a failure of the extra measurements is ignored.
     if (kept.ok && smaller?.ok && half?.ok) await this.#keepHalf(smaller.value, half.value);
     // Calibration must time the same part of the program that was simulated.
     const warmCalls = curve.value.last.calls !== undefined;
@@ -182,15 +185,18 @@ export class BenchmarkService {
     return succeed(kept);
   }
 
-  /** No point of the profile: it pays for cold disks and compiled caches, shows that the program works, and its footprint. */
+  /**
+   * Runs the program without a profiler. This adds no point to the profile, but warms the disk and compilation caches,
+   * shows that the program works, and measures its footprint.
+   */
   async #tryAlone(course: Course): Promise<Outcome<Course, Failure>> {
     const alone = await this.#measure(course, null);
     return alone.ok ? succeed({ ...course, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
   }
 
   /**
-   * What a miss costs is not simulated. Where ways can be held one run with a single way and one with all tell it, and
-   * are a small profile of their own; nobody waits for a busy cache to be free for them.
+   * The simulator counts misses but not their cost. Where ways are enforced, one run with a single way and one with
+   * all ways measure that cost, and form a small profile of their own. They are skipped if the cache is busy.
    */
   async #calibrate({ note: _, ...simulated }: Course): Promise<void> {
     const { request, domain } = simulated;
@@ -214,7 +220,7 @@ export class BenchmarkService {
     await this.#keep(course, { points, beyond: null, last });
   }
 
-  /** The same at half the input size, by one execution; null: that is not to be measured. */
+  /** The same benchmark at half the input size, with one execution; null if that should not be measured. */
   #halved(course: Course): Course | null {
     const { request } = course;
     const task = this.#deps.stateStore.task(request.taskId);
@@ -224,7 +230,7 @@ export class BenchmarkService {
     return this.#isMeasured(half) ? null : half;
   }
 
-  /** Whether there is a profile of this size by the same instrument or a better one. */
+  /** Whether this size has a profile from the same profiler or a better one. */
   #isMeasured({ request, profiler }: Course): boolean {
     const rank = PROFILERS.indexOf(profiler);
     return this.#deps.stateStore
@@ -233,7 +239,7 @@ export class BenchmarkService {
   }
 
   async #keepHalf(course: Course, curve: Curve): Promise<void> {
-    // Somebody may have measured that size meanwhile.
+    // Another benchmark may have measured that size in the meantime.
     if (curve.beyond !== null && !this.#isMeasured(course)) await this.#keep(course, curve);
   }
 
@@ -255,8 +261,8 @@ export class BenchmarkService {
   }
 
   /**
-   * With few executions the model says which of them tell the most of what a run needs; what is left of them goes into
-   * the curve.
+   * The next way count to measure, or null when done. With a limit on executions, the model first picks the counts
+   * that say most about a run's need, and the remaining executions refine the curve.
    */
   #next(course: Course, points: readonly ProfilePoint[]): number | null {
     const { request, profiler } = course;
@@ -272,12 +278,12 @@ export class BenchmarkService {
     return guided ?? nextWays(points, geometry.ways, { deterministic, maxExecutions: request.executions });
   }
 
-  /** @param measure null: of the program by itself */
+  /** @param measure null for the baseline run, without a profiler */
   async #measure(course: Course, measure: Measure | null): Promise<Outcome<Reading, Failure>> {
     const { request, domain, signal } = course;
     const simulates = TRAITS[course.profiler].simulates;
     if (signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
-    // It would wait there for as long as the node is drained, and others could measure.
+    // The run would wait for as long as the node is drained, although other nodes could measure it.
     const isClosed = this.#deps
       .domains()
       .some((each) => each.node === domain.node && each.takesRuns === false);
@@ -314,7 +320,7 @@ export class BenchmarkService {
     return Math.ceil(Math.min(limitMs * timeFactor, Math.max(LEAST_SIMULATED_MS, OVERTIME * expectedMs)));
   }
 
-  /** @param remark what else is to be said of it */
+  /** @param remark an extra note for the profile */
   async #keep(
     course: Course,
     { points, beyond, last: { processes, reuse, calls } }: Curve,
@@ -346,7 +352,7 @@ export class BenchmarkService {
     };
     const outcome = await this.#deps.propose({ type: 'profile-put', profile });
     if (!outcome.ok) return unavailable(outcome.error);
-    // It was deleted between the last measurement and now.
+    // The task may have been deleted since the last measurement.
     return outcome.value.ok ? succeed(profile) : unknownTask(request.taskId);
   }
 }
@@ -365,12 +371,12 @@ function measureOf(course: Course, ways: number): Measure {
   };
 }
 
-/** The points of the cache, and those beyond it. */
+/** Splits the points into those within the cache size and those beyond it. */
 function splitAt(ways: number, all: readonly ProfilePoint[]) {
   return { points: all.filter((each) => each.ways <= ways), beyond: all.filter((each) => each.ways > ways) };
 }
 
-/** With `auto` nobody asked for the hours that a simulation of a long program takes. */
+/** With `auto`, a long program is only timed, because simulating it could take hours. */
 function shorten(course: Course): Course {
   const { request, profiler, alone } = course;
   if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || alone <= SIMULATED_UNASKED_S)

@@ -66,8 +66,8 @@ export interface CarryOver extends Omit<ProfileSource, 'taskId'> {
 }
 
 /**
- * Null if there was nothing to copy, or the task has profiles already. If the master fails before the copy, repeating
- * the deployment makes it.
+ * Returns null if there was nothing to copy, or if the task already has profiles. If the master fails before the copy,
+ * repeating the deployment completes it.
  */
 export async function carryProfiles(
   { stateStore, propose }: { readonly stateStore: Versions; readonly propose: Propose },

@@ -1,4 +1,4 @@
-/** By what, and where, a benchmark is measured. Pure. */
+/** Chooses the profiler and the LLC domain for a benchmark. Pure. */
 
 import { isServer } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -10,20 +10,21 @@ import { splitCommand } from '../../worker/command.ts';
 
 export interface InstrumentChoice {
   readonly profiler: ProfilerName;
-  /** Why not a better one; null: it is the best, or was asked for by name. */
+  /** Why a better profiler was not used; null if this is the best one or was requested by name. */
   readonly note: string | null;
   readonly domain: DomainOffer;
 }
 
-/** Programs that take longer than this by themselves are not simulated unasked: it would be minutes for each point. */
+/** Longer programs are simulated only on request, because each point would take minutes. */
 export const SIMULATED_UNASKED_S = 5;
 
-/** They compile while they run: what a simulator sees of a short run is their compiler, at a hundredth of the speed. */
+/** JIT runtimes. A simulation of a short run would mostly measure their compiler, at a hundredth of the speed. */
 const COMPILES_AT_RUN_TIME =
   /^(node|nodejs|bun|deno|java|dotnet|mono|pypy|luajit|julia|wasmtime|wasmer)[-.\d]*$/;
 
 /**
- * The quietest domain of the nodes that have the profiler wanted, or with `auto` the best that any node has.
+ * Chooses the least busy domain among the nodes that have the requested profiler. `auto` selects the best profiler
+ * that any node has.
  * @param profilersOf the profilers of a node
  * @param warmCalls whether only warm handler calls are measured, which excludes the compiler
  */
@@ -83,7 +84,7 @@ export function chooseRealInstrument(
     : choice;
 }
 
-/** What compiles; null: nothing does, as far as the command tells. */
+/** The JIT runtime that the command starts; null if it names none. */
 export function compilesAtRunTime(command: string): string | null {
   const words = splitCommand(command);
   if (!words.ok) return null;
@@ -92,9 +93,9 @@ export function compilesAtRunTime(command: string): string | null {
   return name !== undefined && COMPILES_AT_RUN_TIME.test(name) ? name : null;
 }
 
-/** The domain with the most ways free of others, so that little disturbs the measurement. */
+/** The domain with the fewest ways and CPUs in use, so that other work disturbs the measurement least. */
 function quietest(all: readonly DomainOffer[]): DomainOffer | null {
-  // Where other programs hold the whole cache nothing can be measured.
+  // A domain whose ways are all held by other programs cannot be used.
   const domains = all.filter(({ ways }) => ways > 0);
   const busy = (domain: DomainOffer): number =>
     domain.ways - domain.freeWays + (domain.cpus - domain.freeCpus);

@@ -1,21 +1,21 @@
-/** Which input size of which task is worth a profile that nobody asked for. Pure. */
+/** Chooses the task and input size to profile in the background. Pure. */
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import { hasParameters } from '../../state/inputs.ts';
 import { compilesAtRunTime, SIMULATED_UNASKED_S } from './profiler-choice.ts';
 
-/** From a size that was measured the model tells others up to so many times larger or smaller. */
+/** The model extrapolates well from a measured size to sizes within this factor. */
 const NEAR = 4;
 
 export type Unprofiled = Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'timeLimitMs'>;
 
 export interface Known {
   readonly profiles: (taskId: string) => readonly Profile[];
-  /** Whether it was tried in vain. */
+  /** Whether profiling this size has already failed. */
   readonly hasFailed: (run: Unprofiled) => boolean;
 }
 
-/** That of the latest run that succeeded far from all sizes for which its task has a profile; null: there is none. */
+/** The latest successful run whose size is far from every profile of its task; null if there is none. */
 export function nextToProfile(runs: Iterable<Run>, { profiles, hasFailed }: Known): Unprofiled | null {
   const found = [...runs].findLast((run) => {
     if (!isRepeatable(run)) return false;
@@ -27,7 +27,7 @@ export function nextToProfile(runs: Iterable<Run>, { profiles, hasFailed }: Know
   return { taskId, command, inputSize, timeLimitMs };
 }
 
-/** Whether a benchmark, which gives the program its input size and nothing else, does the same, and soon. */
+/** Whether the run was short, and a benchmark, which passes only the input size, would reproduce it. */
 function isRepeatable({ spec, state, result }: Run): boolean {
   if (state !== 'succeeded' || spec.purpose !== 'run' || result === null) return false;
   const isQuick = result.executionTimeNs <= SIMULATED_UNASKED_S * 1e9;
@@ -42,7 +42,10 @@ function isRepeatable({ spec, state, result }: Run): boolean {
 const saysOnlySize = (spec: RunSpec): boolean =>
   hasParameters(spec, null) || hasParameters(spec, JSON.stringify({ input_size: spec.inputSize }));
 
-/** Somebody cared to measure this program, and not by time alone: that is done to what can't be simulated, or not soon. */
+/**
+ * Whether this program was benchmarked with a profiler that sees the cache. A program that was only timed cannot be
+ * simulated, or would take too long.
+ */
 function isSimulable({ command }: RunSpec, known: readonly Profile[]): boolean {
   const profilers = known.filter((profile) => profile.command === command).map(({ profiler }) => profiler);
   return (

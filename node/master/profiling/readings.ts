@@ -1,4 +1,4 @@
-/** What the runs of a benchmark tell: the times and traffic of its points, or why there are none. Pure. */
+/** Turns a benchmark's runs into readings of time and memory traffic, or into the reason for a failure. Pure. */
 
 import { LINE_BYTES } from '../../../predictor/cachegrind.ts';
 import { ILLEGAL_INSTRUCTION } from '../../../predictor/onepass/counts.ts';
@@ -9,18 +9,18 @@ import type { Measure, ProfilePoint } from '../../../protocols/schema/task.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
 import { pagesOf } from '../../state/run-times.ts';
 
-/** Also that of a shell whose command received the signal. */
+/** The exit status after SIGILL, also of a shell whose command received the signal. */
 const SIGILL_STATUS = 128 + 4;
 
-/** Why there is no measurement. `instrument`: the program is well, but could not be measured in this way. */
+/** Why there is no measurement. `instrument` means that the program works, but this profiler cannot measure it. */
 export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: string } & ApiFailure;
 
 export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls'> {
-  /** Bytes a second to and from memory; null: not known. */
+  /** The memory traffic in bytes per second; null if unknown. */
   readonly bandwidth: number | null;
-  /** Null: it tells of one number of ways. */
+  /** Null if the run measured only one way count. */
   readonly curve: readonly ProfilePoint[] | null;
-  /** Of memory, that the program got by itself; null: not known, or it ran under a profiler. */
+  /** The memory pages that the program used; null if unknown, or if it ran under a profiler. */
   readonly pages: number | null;
 }
 
@@ -50,12 +50,12 @@ export function judge(
       code: 'UNPROCESSABLE',
       message: `${ILLEGAL_INSTRUCTION}; see /runs/${spec.id}`,
     });
-  // It has just worked by itself: a program that valgrind can't run, or not in any bearable time.
+  // The baseline run succeeded, so valgrind cannot run this program, or is too slow for it.
   const message = `the program works by itself, but not under ${measure.profiler}: ${told}`;
   return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
 }
 
-/** @param alone seconds of the program by itself */
+/** @param baselineSeconds the duration of the run without a profiler */
 function readingOf(result: RunResult, measure: Measure | null, alone: number): Reading | null {
   const { executionTimeNs, measurement } = result;
   if (measure === null)
@@ -90,9 +90,7 @@ export function pointOf(
   return { ways, seconds, ...(known.length > 0 && { bandwidthBytesPerSecond: median(known) }) };
 }
 
-/**
- * Simulated misses are those of the program in the time that it takes by itself: simulated seconds are of a slower machine.
- */
+/** Simulated misses are divided by the baseline duration, because simulated time is that of a slower machine. */
 function bandwidthOf(
   { cacheUse, measurement }: RunResult,
   { profiler }: Measure,

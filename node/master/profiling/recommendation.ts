@@ -14,7 +14,7 @@ export const VERDICTS = ['cache-matters', 'cache-does-not-matter', 'cannot-tell'
 export interface Recommendation {
   readonly verdict: (typeof VERDICTS)[number];
   readonly message: string;
-  /** What sets the limit. Null unless cache matters and the function lacks this limit. */
+  /** The CLI command that sets the limit. Null unless cache matters and the function lacks this limit. */
   readonly command: string | null;
   /** The recommended limit, and the ways that it takes for one call at a time. Null unless cache matters. */
   readonly maxSlowdown: number | null;

@@ -1,4 +1,4 @@
-/** What can be wrong with a project before anything is built. Pure. */
+/** Validates a project before anything is built. Pure. */
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';

@@ -1,4 +1,4 @@
-/** Builds the one log entry of a project's deployment, from the difference to the tables. */
+/** Builds the single log entry of a project's deployment, from its difference to the current state. */
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { Project } from '../../../protocols/schema/project.ts';

@@ -94,7 +94,8 @@ export class ProjectService {
         });
         return [];
       },
-      // Later functions find a finished build on its verified, staged version. Without one, they must join it while it runs.
+      // Later functions find a finished build on its verified, staged version. Without verification, they must join
+      // the build while it runs.
       { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
     );
     const [failure] = failures;
@@ -151,7 +152,7 @@ function checkCalls(
   return succeed(undefined);
 }
 
-/** A function has history and may have callers elsewhere, so leaving the file does not delete it. */
+/** A function that leaves the project is not deleted, because it has history and may have callers elsewhere. */
 function leftBehind(
   previous: Project | undefined,
   { tenant, functions }: ProjectRequest,

@@ -7,7 +7,7 @@ import type { Deployed, DeployRequest } from '../functions/deploy-types.ts';
 
 export interface ProjectFunction extends Pick<DeployRequest, 'sha256' | 'fileName' | 'config' | 'secrets'> {
   readonly name: string;
-  /** Is created, or moved to the deployed version. */
+  /** The alias to create, or to move to the deployed version. */
   readonly alias: string | null;
 }
 
@@ -22,7 +22,7 @@ export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade'
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];
   readonly http: Omit<RouteSet, 'name' | 'tenant' | 'updatedAtMs'> | null;
-  /** Who deploys, for the schedules. */
+  /** The caller's display name, which is recorded in the schedules. */
   readonly by: string;
   /** Records the deployment in the audit trail before it starts. */
   readonly audit?: () => Promise<Answer<unknown>>;

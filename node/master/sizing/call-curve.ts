@@ -12,7 +12,7 @@ export interface Expected {
 
 export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;
 
-/** What a node chooses the function's cache class by. A function that gains nothing from cache wants one way. */
+/** The curve by which a node chooses the function's cache class. A cache-insensitive function wants one way. */
 export function callCurveOf({ believed, waiting }: Expected): CallCurve {
   const wanted = gainsFromCache(believed) ? chooseWays(believed).needed : 1;
   return { slowdowns: believed.slowdown, yields: { wanted, waiting } };

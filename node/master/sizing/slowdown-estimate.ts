@@ -1,6 +1,6 @@
 /**
- * What a run would have taken alone with the whole cache: its own time, less what the curve of its function says that the
- * ways cost which it lacked. What others took of CPUs and of the memory's bandwidth no curve tells. Pure.
+ * Estimates how long a run would have taken alone with the whole cache: its actual time, minus the predicted cost of
+ * the ways that it lacked. The curve does not cover contention for CPUs or memory bandwidth. Pure.
  */
 import { quantileCurve } from '../../../predictor/choose-ways.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
@@ -9,19 +9,19 @@ import { plural } from '../../lib/format.ts';
 
 export interface Receipt {
   readonly tookSeconds: number;
-  /** The median, and the band from 5 to 95 %. */
+  /** The median estimate. The next two fields bound the band from 5 to 95 %. */
   readonly aloneSeconds: number;
   readonly leastSeconds: number;
   readonly mostSeconds: number;
-  /** What it follows from, as a clause. */
+  /** The basis of the estimate, as a clause. */
   readonly basis: string;
 }
 
 type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
 
 /**
- * Null: it is no run that has succeeded, or nobody knows how much cache it had, or what that does to it.
- * @param believedOn the curve of the run; undefined: none is known
+ * Returns null unless this is a successful ordinary run whose share of the cache and whose curve are known.
+ * @param predictionOn the run's curve on a cache; undefined if there is none
  */
 export function receiptOf(
   { spec, state, assignment, result }: Run,
@@ -34,7 +34,7 @@ export function receiptOf(
   const believed = had.fewest >= result.llc.ways ? FLAT : believedOn(result.llc);
   if (!believed?.slowdown.length) return null;
   const tookSeconds = result.executionTimeNs / 1e9;
-  // A simulator counts instructions: of the time in which a program sleeps or waits its curve says nothing.
+  // A simulated curve covers only CPU time, and not the time in which the program sleeps or waits.
   const { usage } = result;
   const busy =
     believed.calibration && usage
@@ -53,7 +53,7 @@ export function receiptOf(
 
 const FLAT: Believed = { slowdown: [1], quantiles: [] };
 
-/** Where others filled the same ways it may have kept hardly any of them, or all. */
+/** The range of ways that the run effectively had. With shared ways, that is anything from one to all. */
 function waysHad({ enforcement, usualWays, neighbours }: RunResult, lent: number, all: number) {
   const exactly = (ways: number, basis: string) => ({ fewest: ways, likely: ways, most: ways, basis });
   const about = (likely: number, basis: string) => ({ fewest: 1, likely, most: all, basis });

@@ -1,7 +1,6 @@
 /**
- * Trains the model on what the cluster has measured, when there is enough more of it than at the last time. What is
- * better on tasks that were held out becomes the next version once its weights lie on a majority; what isn't is
- * recorded as dropped.
+ * Retrains the model once the cluster has enough new measurements. A candidate that scores better on held-out tasks
+ * becomes the next version, after its weights are stored at a quorum. Any other candidate is recorded as dropped.
  */
 
 import { Readable } from 'node:stream';
@@ -19,14 +18,14 @@ import type { Propose } from '../propose.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './training-plan.ts';
 
 const CHECK_PERIOD_MS = 15_000;
-/** What is known of so many tasks is put together before others get a turn. */
+/** The number of tasks to process before yielding to the event loop. */
 const TASKS_AT_ONCE = 16;
-/** The newest tasks that see the cache; more would not make a better model, only a longer training. */
+/** Only the newest tasks with cache curves are used. More would lengthen training without improving the model. */
 const MOST_TASKS = 512;
 
 export interface TrainingView {
   readonly running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null;
-  /** What became of the last training under this master; null: there was none. */
+  /** The outcome of the last training under this master; null if there was none. */
   readonly last: string | null;
 }
 
@@ -47,7 +46,7 @@ export interface TrainerDependencies {
   readonly logger: Logger;
 }
 
-/** One to learn from, and one to judge by. */
+/** One task to train on, and one to validate with. */
 const FEWEST_TASKS = 2;
 const TOO_FEW =
   'there is only one task to train on, and none to validate with; benchmark another function first';
@@ -62,9 +61,9 @@ export class Trainer {
   readonly #stopped = new AbortController();
   #stops: Cancel[] = [];
   #running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null = null;
-  /** What became of the last one on this node; null: there was none. */
+  /** The outcome of the last training on this node; null if there was none. */
   #last: string | null = null;
-  /** Monotonic, of the last try of this node: one that failed leaves no trace in the tables. */
+  /** The monotonic time of this node's last attempt. A failed attempt leaves no trace in the replicated state. */
   #triedAtMs = Number.NEGATIVE_INFINITY;
   #seen = '';
 
@@ -77,7 +76,7 @@ export class Trainer {
     this.#stops = [this.#deps.clock.every(CHECK_PERIOD_MS, () => void this.check())];
   }
 
-  /** What runs is aborted: the next master decides for itself. */
+  /** Aborts a training in progress. The next master decides whether to train again. */
   stop(): void {
     this.#stopped.abort();
     for (const stop of this.#stops.splice(0)) stop();
@@ -87,7 +86,7 @@ export class Trainer {
     return { running: this.#running, last: this.#last };
   }
 
-  /** Begins a training when it is time for one. Cheap while nothing new has come in. */
+  /** Starts a training if one is due. It is cheap while there are no new measurements. */
   async check(): Promise<void> {
     const { stateStore, clock } = this.#deps;
     if (this.#running || this.#why() !== null) return;
@@ -103,7 +102,7 @@ export class Trainer {
     if (isTimeToTrain(learned, last?.learned ?? null, sinceLastMs, this.#rule)) void this.#train(learned);
   }
 
-  /** Begins one by request; what it learns from. */
+  /** Starts a training on request, and returns the amount of training data. */
   async train(): Promise<Answer<LearnedFrom>> {
     const why = this.#why();
     if (why !== null) return fail({ code: 'CONFLICT', message: why });
@@ -118,13 +117,13 @@ export class Trainer {
     return succeed({ tasks: learned.tasks, points: learned.points });
   }
 
-  /** Why this node can't train now; null: it can. */
+  /** Why this node cannot train now; null if it can. */
   #why(): string | null {
     const { host, stateStore } = this.#deps;
     const { version, name } = host.info();
     const { current } = stateStore.models;
     if (version === null) return `the predictor in use (${name}) has no weights that could be trained`;
-    // Else it would be compared with a version that nobody uses.
+    // With any other version, the candidate would be compared with a model that the cluster does not use.
     if (version === current) return null;
     return `the master uses version ${version} of the model and does not have version ${current} yet; try again later`;
   }
@@ -143,7 +142,6 @@ export class Trainer {
     return { tasks: taskIds.length, points, taskIds: taskIds.slice(0, MOST_TASKS) };
   }
 
-  /** The event loop has other things to do. */
   #breathe(): Promise<void> {
     return new Promise((resolve) => this.#deps.clock.after(0, resolve));
   }
@@ -187,7 +185,9 @@ export class Trainer {
     return tasks;
   }
 
-  /** Makes the outcome durable. Ok: what became of it; else why nothing did. */
+  /**
+   * Commits the result of a training. The value describes the outcome, and the error says why nothing was committed.
+   */
   async #settle(
     result: TrainingResult,
     origin: Pick<DroppedModel, 'base' | 'seed' | 'learned' | 'trainedAtMs'>,

@@ -6,19 +6,19 @@ import type { Profile } from '../../../protocols/schema/task.ts';
 import type { RunTimes } from '../../state/types.ts';
 
 export interface TrainingRule {
-  /** So many more tasks than at the last training whose curves see the cache. @default 4 */
+  /** Train when this many more tasks have cache curves than at the last training. @default 4 */
   readonly newTasks: number;
-  /** Or so many more points, as a share of those of then. @default 0.2 */
+  /** Also train when the number of points has grown by this fraction. @default 0.2 */
   readonly newPoints: number;
-  /** But never sooner after the last one. @default 300000 */
+  /** The minimum time between two trainings. @default 300000 */
   readonly intervalMs: number;
 }
 
 export const TRAINING_RULE: TrainingRule = { newTasks: 4, newPoints: 0.2, intervalMs: 300_000 };
 
 /**
- * Different points of a task that see the cache, when they tell anything: somewhere at two numbers of ways. More times
- * of a point that is known are not another point.
+ * Counts a task's distinct points from cache-aware measurements. It returns 0 unless some curve has at least two way
+ * counts. Repeated timings of a point count once.
  */
 export function cachePoints(profiles: readonly Profile[], runTimes: readonly RunTimes[]): number {
   const curves = new Map<string, Set<number>>();
@@ -41,7 +41,7 @@ export function cachePoints(profiles: readonly Profile[], runTimes: readonly Run
   return sizes.some((size) => size > 1) ? sizes.reduce((sum, size) => sum + size, 0) : 0;
 }
 
-/** @param last what there was at the last training; null: there was none */
+/** @param last the amount of data at the last training; null if there was none */
 export function isTimeToTrain(
   now: LearnedFrom,
   last: LearnedFrom | null,

@@ -1,6 +1,4 @@
-/**
- * How many ways a run wants: from what is known of its task, by way of the model, to a choice that can be explained.
- */
+/** Decides how many ways a run needs: it feeds the task's measurements to the model, and explains the choice. */
 
 import {
   chooseWays,
@@ -33,12 +31,12 @@ import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { type CallCurve, callCurveOf, type Expected } from './call-curve.ts';
 
 export interface WayQuestion {
-  /** Null: as the task is usually started. */
+  /** Null means the task's usual command. */
   readonly command: string | null;
   readonly inputSize: number;
   /** A guessed size selects no curve, so it gets no prediction. */
   readonly isGuessed?: true;
-  /** How much slower than with the full cache it may be; null: the default. */
+  /** The allowed slowdown relative to the full cache; null means best effort with the default target. */
   readonly maxSlowdown: number | null;
 }
 
@@ -47,20 +45,20 @@ export interface WayPlan {
   readonly ways: number;
   /** Null without a cache curve. */
   readonly choice: WayChoice | null;
-  /** One sentence for people. */
+  /** A one-sentence explanation for users. */
   readonly why: string;
   readonly maxSlowdown: number;
   readonly generosity: number;
-  /** Of the cache that `ways` are of. */
+  /** The cache that `ways` refers to. */
   readonly geometry: CacheGeometry;
   /** Whether hardware enforces partitions of that cache. */
   readonly isEnforced: boolean;
   readonly evidence: Evidence;
   readonly prediction: Prediction;
   readonly model: PredictorInfo;
-  /** False: it gains nothing from cache of its own, and may share the pool with others like it. */
+  /** False if the run gains nothing from dedicated ways, and so can use the shared pool. */
   readonly sensitive: boolean;
-  /** Whether it leaves its ways to others when there are too few for all: no slowdown was promised to it. */
+  /** Whether the run is best effort, and so gives up its ways when cache is scarce. */
   readonly yields: boolean;
 }
 
@@ -74,22 +72,24 @@ export interface WayPlannerDependencies {
   readonly logger: Logger;
 }
 
-/** A busy function asks hundreds of times a second, and each of its runs adds one time to what is known of it. */
+/** How long a forecast is cached. A busy function needs hundreds a second, and each run adds a new timing. */
 const FRESH_MS = 500;
-/** Before so many times are known each of them may change the answer. */
+/** Below this number of timings, each new one can change the forecast, and so invalidates the cached one. */
 const FEW_TIMES = 16;
 
-/** What is known of a task, and what the model makes of that for an input size. */
+/** A task's measurements, and the model's prediction for one input size. */
 interface Forecast {
   readonly evidence: Evidence;
   readonly prediction: Prediction;
-  /** By instruments that see the cache alone: only they show that a function gains nothing from it. Null: there are none. */
+  /**
+   * The prediction from cache-aware profilers alone, since only they can show insensitivity. Null if there is none.
+   */
   readonly seen: Prediction | null;
-  /** By `seen`; one for all who ask, so that what is made of it can be kept. */
+  /** Derived from `cacheAware`. All callers get the same object, so that they can cache results by its identity. */
   readonly known: Expected | null;
 }
 
-/** Nodes look for spare ways once a second: a run that is over by then is given more from the start. */
+/** Nodes hand out spare ways once a second. A run that is shorter than this gets extra ways from the start. */
 const LONG_SECONDS = 2;
 
 const NEVER_BENCHMARKED =
@@ -100,7 +100,7 @@ const ONLY_TIMED =
 
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
-  /** Task to the time since when it behaves otherwise: each change is logged once. */
+  /** The start of each task's latest drift, so that a drift is logged only once. */
   readonly #noticed = new Map<string, number>();
   readonly #forecasts: TtlCache<Forecast>;
   readonly #outlook: ClusterCapacity;
@@ -117,7 +117,7 @@ export class WayPlanner {
     const { stateStore, predictor } = this.#deps;
     const profiles = stateStore.profiles(task.id);
     const { typical: domain, freeWays } = this.#outlook.view();
-    // Right after an election nobody may have been heard yet: then the machine of the benchmark stands for all.
+    // Right after an election no node may have reported yet. The benchmark's machine then represents the cluster.
     const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
     const { evidence, prediction, seen } = this.#forecast(task, question, geometry, profiles);
     const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
@@ -170,13 +170,13 @@ export class WayPlanner {
     return Math.max(1, Math.floor(ways / Math.max(1, this.#outlook.view().typical?.cpus ?? 1)));
   }
 
-  /** Whether its node will lend it the free ways that help it, which it would keep from others if they were its own. */
+  /** Whether the node will lend the run spare ways. Allocating those ways up front would keep them from other runs. */
   #getsSpareWays({ fullCacheSeconds }: Prediction, seen: Prediction | null): boolean {
     const isLong = (fullCacheSeconds ?? 0) >= LONG_SECONDS;
     return isLong && seen !== null;
   }
 
-  /** Expected of a run with 1, 2, … ways of `cache`; null where more than `ways` would not help, as far as is known. */
+  /** The predicted slowdown with 1, 2, … ways of `cache`; null if more than `ways` are not known to help. */
   slowdowns(spec: RunSpec, ways: number, cache: CacheGeometry): readonly number[] | null {
     if (spec.choice === null || !spec.sensitive) return null;
     const slowdown = this.expected(spec, cache)?.believed.slowdown;
@@ -185,7 +185,7 @@ export class WayPlanner {
     return slowdown.slice(ways).some((more) => more < own - LEAST_GAIN) ? slowdown : null;
   }
 
-  /** Null: nothing that sees the cache was ever measured of its task. */
+  /** Null if the task has no cache-aware measurement, or if the input size was guessed. */
   expected(
     spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
     cache: CacheGeometry,
@@ -196,7 +196,9 @@ export class WayPlanner {
     return this.#forecast(task, spec, cache, stateStore.profiles(task.id)).known;
   }
 
-  /** The curve for the direct calls that a block serves. It is predicted anew, so it follows later benchmarks. */
+  /**
+   * The curve for the direct calls that a block serves. It is predicted on each call, so it follows later benchmarks.
+   */
   callCurve(block: RunSpec, cache: CacheGeometry): CallCurve | null {
     const { taskId, command } = block;
     const sampled = block.sizeGuess === undefined ? block.inputSize : null;
@@ -215,7 +217,7 @@ export class WayPlanner {
     return this.expected(spec, { ...offer, ...llc });
   }
 
-  /** Anew when the task was benchmarked, or the model is another. */
+  /** The cached forecast is invalidated by a new benchmark or a new model. */
   #forecast(
     task: Task,
     { command, inputSize: askedSize }: Pick<WayQuestion, 'command' | 'inputSize'>,
@@ -257,7 +259,7 @@ export class WayPlanner {
   }
 }
 
-/** As it is recorded with the run. */
+/** The choice in the form that is stored with the run. */
 export function recordedChoice({ choice, maxSlowdown, model }: WayPlan): RunChoice | null {
   if (choice === null) return null;
   const { needed, ways, expected, atMost } = choice;
@@ -277,7 +279,7 @@ function modeOf(prediction: Prediction, wasBenchmarked: boolean): Mode {
   return prediction.mode === 'BENCHMARKED' && !wasBenchmarked ? 'ASSISTED' : prediction.mode;
 }
 
-/** Runs with another command are runs of another program. */
+/** Only timings with the same command count, because another command is another program. */
 function runTimesOf(
   stateStore: StateStore,
   task: Task,
@@ -294,7 +296,7 @@ export function viewDrift(drift: Drift | null): DriftView | null {
   return { sinceMs, inputSize, ways, beforeSeconds, afterSeconds, message: describeDrift(drift) };
 }
 
-/** What is known of the task as it is usually started. */
+/** The evidence for the task's usual command. */
 export function taskEvidence(stateStore: StateStore, task: Task, nowMs: number): Evidence {
   return evidenceOf(stateStore.profiles(task.id), runTimesOf(stateStore, task, null), nowMs);
 }

@@ -1,8 +1,8 @@
 /**
- * Has the runs of schedules made when they are due. A due time gets one run, whoever is master: the run and the mark that
- * it was made are one entry of the log, and a run that was made just before the master changed is known by its key.
- * What can't be made now, because the queue is full, is tried until the next time is due; what can't be made at all,
- * because the function is gone, is given up, and the schedule says why.
+ * Creates the runs of schedules when they are due. Each due time gets one run, even across a change of master: one log
+ * entry both creates the run and advances the schedule, and the run's idempotency key identifies the due time. A
+ * temporary failure, such as a full queue, is retried until the next time is due. A permanent one, such as a deleted
+ * function, skips the time and records the reason in the schedule.
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
@@ -14,9 +14,9 @@ import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
 import { dueStep } from './due-times.ts';
 
-/** No expression tells times more exactly than whole minutes; so their runs are made within a second. */
+/** Cron expressions have a resolution of one minute, and their runs are created within a second of it. */
 const PERIOD_MS = 1_000;
-/** Runs that are proposed together, and so share a commit. */
+/** The number of runs that are proposed together, and so share a commit. */
 const TOGETHER = 32;
 const RETRY_SECONDS = 5;
 
@@ -30,13 +30,13 @@ export interface CronRunnerDependencies {
 
 interface Trouble {
   readonly message: string;
-  /** Clock.monotonicMs() */
+  /** When to retry, by the monotonic clock. */
   readonly againAtMs: number;
 }
 
 export class CronRunner {
   readonly #deps: CronRunnerDependencies;
-  /** Of schedules whose run is due and can't be made yet. */
+  /** The temporary failures of schedules whose run is due. */
   readonly #troubles = new Map<string, Trouble>();
   #stop: Cancel | null = null;
   #isBusy = false;
@@ -47,7 +47,7 @@ export class CronRunner {
 
   start(): void {
     const { clock } = this.#deps;
-    // With each full second, so that a run is made as soon as its minute begins.
+    // Ticks are aligned to whole seconds, so that a run is created as soon as its minute begins.
     this.#stop = clock.after(PERIOD_MS - (clock.nowMs() % PERIOD_MS), () => {
       this.start();
       void this.#look();
@@ -59,7 +59,7 @@ export class CronRunner {
     this.#stop = null;
   }
 
-  /** Why the run that is due isn't made yet; null: none is, or nothing is in its way. */
+  /** Why the run that is due has not been created yet; null if nothing is failing. */
   troubleOf(scheduleId: string): string | null {
     return this.#troubles.get(scheduleId)?.message ?? null;
   }
@@ -76,7 +76,7 @@ export class CronRunner {
     }
   }
 
-  /** Without those that are to be tried again later. */
+  /** The schedules that are due, except those that are waiting to retry. */
   #dueIds(): readonly string[] {
     const { stateStore, clock } = this.#deps;
     const due = stateStore.schedules.all().filter((state) => dueStep(state, clock.nowMs()) !== null);
@@ -88,7 +88,7 @@ export class CronRunner {
 
   async #settle(id: string): Promise<void> {
     const { stateStore, clock, logger } = this.#deps;
-    // Others went first: it may be paused by now, or gone.
+    // The schedule may have been paused or deleted while earlier batches were processed.
     const state = stateStore.schedules.get(id);
     const step = state && dueStep(state, clock.nowMs());
     if (!state || !step) return;
@@ -103,7 +103,7 @@ export class CronRunner {
       const skipped = reason ?? failure?.message;
       if (skipped !== undefined) await this.#skip(schedule, step.dueAtMs, skipped);
     } catch (error) {
-      // A mistake with one of them must not end the master, and the next one after it.
+      // An error in one schedule must not crash this master, and then each of its successors.
       logger.error(
         { err: error, schedule: schedule.name, tenant: schedule.tenant },
         'schedule could not be processed',
@@ -112,7 +112,7 @@ export class CronRunner {
     }
   }
 
-  /** Why there is to be no run beside the last one; null: there may be. */
+  /** Why the overlap policy skips this run; null if it does not. */
   #overlap({ schedule, lastRun }: ScheduleState): string | null {
     const last = lastRun && this.#deps.stateStore.run(lastRun.runId);
     return schedule.overlap === 'skip' && last && !isTerminal(last)
@@ -120,7 +120,7 @@ export class CronRunner {
       : null;
   }
 
-  /** Null: it is made. */
+  /** Returns null once the run is created. */
   async #run(schedule: Schedule, dueAtMs: number): Promise<ApiFailure | null> {
     const { tenant } = schedule;
     const parameters = schedule.eventBridge ? scheduledEvent(schedule, dueAtMs) : schedule.parameters;
@@ -140,7 +140,7 @@ export class CronRunner {
   async #skip(schedule: Schedule, dueAtMs: number, reason: string): Promise<void> {
     const { propose, logger } = this.#deps;
     const outcome = await propose({ type: 'schedule-skip', id: schedule.id, dueAtMs, reason });
-    // Where it isn't committed the next look finds it due as before.
+    // If the skip was not committed, the next tick finds the schedule still due.
     if (outcome.ok)
       logger.info(
         { schedule: schedule.name, tenant: schedule.tenant, dueAtMs, reason },

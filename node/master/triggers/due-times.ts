@@ -1,15 +1,15 @@
-/** When schedules are due, and what is to be done about it now. Pure. */
+/** Computes when a schedule is due, and which due time to handle next. Pure. */
 import type { Schedule, ScheduleState } from '../../../protocols/schema/schedule.ts';
 import { type CronExpression, readTimetable } from '../../lib/cron.ts';
 
-/** So late a run is still on time: another master may have been elected, or the queue been full for a moment. */
+/** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;
-/** With `missed: all` older times are not made up for, but the latest always is. */
+/** With `missed: all`, older due times are not caught up, except for the latest one. */
 const MAKE_UP_MS = 86_400_000;
 
 const timetables = new WeakMap<Schedule, CronExpression | null>();
 
-/** Null for an expression that an earlier version took and this one doesn't. */
+/** Null for an expression that an earlier release accepted and this one rejects. */
 function timetableOf(schedule: Schedule): CronExpression | null {
   let timetable = timetables.get(schedule);
   if (timetable === undefined) {
@@ -22,7 +22,9 @@ function timetableOf(schedule: Schedule): CronExpression | null {
 
 const nextTimes = new WeakMap<ScheduleState, number | null>();
 
-/** The first time that isn't settled; null: there is none. It is computed once, since all are asked for each second. */
+/**
+ * The first due time that is not yet handled, or null. It is cached, because every schedule is checked each second.
+ */
 export function nextDue(state: ScheduleState): number | null {
   let next = nextTimes.get(state);
   if (next === undefined) {
@@ -34,11 +36,11 @@ export function nextDue(state: ScheduleState): number | null {
 
 export interface DueStep {
   readonly dueAtMs: number;
-  /** Too late to have a run. */
+  /** Whether it is too late to create the run. */
   readonly isMissed: boolean;
 }
 
-/** What is to be settled next, and all earlier times with it; null: nothing is due. */
+/** The next due time to handle, which also settles all earlier ones; null if nothing is due. */
 export function dueStep(state: ScheduleState, nowMs: number): DueStep | null {
   const { missed } = state.schedule;
   const timetable = timetableOf(state.schedule);

@@ -1,4 +1,4 @@
-/** Makes, shows, pauses and deletes schedules. `CronRunner` has their runs made. */
+/** Creates, shows, pauses and deletes schedules. `CronRunner` creates their runs. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -23,15 +23,15 @@ import { requireOptions } from '../runs/option-checks.ts';
 import type { CronRunner } from './cron-runner.ts';
 import { nextDue } from './due-times.ts';
 
-/** All are looked at each second, and every node keeps them. */
+/** The master checks every schedule each second, and every node holds them in memory. */
 export const MAX_SCHEDULES = 1_000;
 
 export interface ScheduleView extends ScheduleState {
   /** Null while it is paused, or when no time is left. */
   readonly nextAtMs: number | null;
-  /** Null: it has had none, or that is forgotten. */
+  /** Null if the schedule has had no run, or if that run is no longer in memory. */
   readonly lastRunState: RunState | null;
-  /** Why the run that is due isn't made yet; null also where this node isn't master. */
+  /** Why the run that is due has not been created yet. Always null on a node that is not master. */
   readonly trouble: string | null;
 }
 
@@ -52,8 +52,8 @@ export class ScheduleService {
   }
 
   /**
-   * The same again is answered with the one that there is.
-   * @param by who asks for it: a name for people
+   * Idempotent: a repeated request returns the existing schedule.
+   * @param createdBy the display name of the caller
    */
   async create(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
     const { stateStore, random, clock, propose } = this.#deps;
@@ -91,7 +91,7 @@ export class ScheduleService {
     return state ? succeed(this.#view(state)) : unknownName('schedule', name);
   }
 
-  /** Runs that it made go on. */
+  /** Runs that the schedule has already created continue. */
   async delete(name: QualifiedName): Promise<Answer<ScheduleView>> {
     const found = resolveSchedule(this.#deps.stateStore, name);
     if (!found.ok) return found;
@@ -113,7 +113,7 @@ export class ScheduleService {
     return fail({ code: 'CONFLICT', message });
   }
 
-  /** What keeps a schedule from being made that isn't wrong with the request itself. */
+  /** Checks the request against the cluster state: the function, the feature level and the schedule limit. */
   #obstacle(request: ScheduleRequest): Answer<never> | null {
     const { stateStore } = this.#deps;
     const found = resolveFunction(stateStore, { tenant: tenantOf(request), name: request.functionName });

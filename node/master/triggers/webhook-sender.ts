@@ -1,7 +1,7 @@
 /**
- * Tells webhooks of runs that are over, as Standard Webhooks has it (https://www.standardwebhooks.com): at least once,
- * for what was told and not committed the next master tells again. What isn't taken is tried for a day, less and less
- * often; each run by itself, so that one that is never taken keeps no other back.
+ * Delivers an event for each finished run, following Standard Webhooks (https://www.standardwebhooks.com). Delivery is
+ * at least once, because a new master repeats any delivery that was not committed. A failed delivery is retried with
+ * backoff for a day. Each event is retried on its own, so that one failing event does not block the others.
  */
 
 import { createHmac } from 'node:crypto';
@@ -21,7 +21,7 @@ import type { Propose } from '../propose.ts';
 import { WebhookThrottle } from './webhook-throttle.ts';
 
 const PERIOD_MS = 1_000;
-/** Requests to one webhook at a time. */
+/** The maximum number of concurrent requests to one webhook. */
 const AT_ONCE = 8;
 const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
 const GIVE_UP_MS = 86_400_000;
@@ -40,10 +40,10 @@ export interface WebhookSenderDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly vault: Pick<SecretService, 'open'>;
   readonly post: Post;
-  /** What is told of a run that is over, as JSON. */
+  /** The JSON body of the event for a finished run. */
   readonly eventOf: (run: Run) => string;
   readonly propose: Propose;
-  /** Absent: nobody collects traces. */
+  /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
   readonly clock: Clock;
   readonly random: Random;
@@ -52,15 +52,15 @@ export interface WebhookSenderDependencies {
 
 interface Tried {
   readonly failures: number;
-  /** Clock.monotonicMs() */
+  /** When to retry, by the monotonic clock. */
   readonly againAtMs: number;
 }
 
 export class WebhookSender {
   readonly #deps: WebhookSenderDependencies;
-  /** By webhook and run. */
+  /** The retry state, by webhook and run. */
   readonly #tried = new Map<string, Tried>();
-  /** By webhook: why the latest event wasn't taken. */
+  /** Why the latest delivery failed, by webhook. */
   readonly #troubles = new Map<string, string>();
   readonly #busy = new Set<string>();
   /** Webhooks that answered 410, including those for which that is not committed yet. */
@@ -82,7 +82,7 @@ export class WebhookSender {
     this.#stop = null;
   }
 
-  /** Null: it took the latest event, or there was none. */
+  /** Why the latest delivery failed; null if it succeeded, or if there was none. */
   troubleOf(webhookId: string): string | null {
     return this.#isGone(webhookId) ? GONE : (this.#troubles.get(webhookId) ?? null);
   }

@@ -1,4 +1,4 @@
-/** Makes, shows and deletes webhooks. `WebhookSender` tells them of runs. */
+/** Creates, shows and deletes webhooks. `WebhookSender` delivers their events. */
 
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -14,11 +14,11 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
-/** Each is looked at whenever a run ends. */
+/** Every webhook is checked whenever a run finishes. */
 const MAX_WEBHOOKS = 100;
 
 export interface WebhookView extends WebhookState {
-  /** Why it didn't take the latest event; null also where this node isn't master. */
+  /** Why the latest delivery failed. Always null on a node that is not master. */
   readonly trouble: string | null;
 }
 
@@ -39,7 +39,7 @@ export class WebhookService {
     this.#deps = dependencies;
   }
 
-  /** @param by who asks for it: a name for people */
+  /** @param createdBy the display name of the caller */
   async create({ secret, ...wanted }: WebhookRequest, by: string): Promise<Answer<WebhookView>> {
     const { random, vault, clock, propose } = this.#deps;
     // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.

@@ -42,7 +42,7 @@ export const MEMBER_HANDLERS = {
     if (command.level <= versions.featureLevel || members.all().some(({ id }) => !checked.has(id)))
       return STALE;
     if (!versions.supports('runHistory') && supports(command.level, 'runHistory')) runs.beginHistory();
-    // A cluster of the first release is at the base level too, but has had tasks.
+    // A cluster from the first release is also at the base level, but it is not new if it has had tasks.
     const isNew = versions.featureLevel === BASE_LEVEL && versions.counters.tasks === 0;
     if (isNew && supports(command.level, 'buildProxy')) versions.foundedLevel = command.level;
     versions.featureLevel = command.level;

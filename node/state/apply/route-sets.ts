@@ -23,7 +23,10 @@ export const hasRoomForRouteSet = (
   routeSets.all().filter((each) => each.tenant === tenant && each.name !== name).length <
   MAX_ROUTE_SETS_PER_TENANT;
 
-/** Why the route set cannot be stored, or null. @param added tasks of its tenant that the same log entry creates */
+/**
+ * Why the route set cannot be stored, or null.
+ * @param added the tasks of its tenant that the same log entry creates
+ */
 export function routeSetRefusal(
   state: State,
   routeSet: RouteSet,

@@ -3,9 +3,9 @@
  * finished and the broker has confirmed the reply. The broker therefore holds all unfinished work. After a crash it
  * delivers the message again, the idempotency key finds the existing run, and the next master sends the reply.
  *
- * A quorum queue drops a message after too many deliveries, and each session that ends requeues its messages. No session
- * therefore starts while a message could not be finished in it. A stall does not end the current session, whose prefetch
- * limit already stops deliveries: cancelling it would delete an auto-delete queue.
+ * A quorum queue drops a message after too many deliveries, and each session that ends requeues its messages. No
+ * session therefore starts while a message could not be finished in it. A stall does not end the current session,
+ * whose prefetch limit already stops deliveries: cancelling it would delete an auto-delete queue.
  */
 import { once, setMaxListeners } from 'node:events';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
@@ -65,7 +65,7 @@ export class QueueConsumer {
     this.#deps = dependencies;
     const { name, tenant } = trigger.settings;
     this.#logger = dependencies.logger.child({ trigger: name, tenant });
-    // Every job listens.
+    // Every job adds an abort listener.
     setMaxListeners(0, this.#stopping.signal);
   }
 
@@ -131,12 +131,12 @@ export class QueueConsumer {
       this.#isConnected = false;
       for (const job of this.#held) this.#requeued.push({ fingerprint: fingerprintOf(job.delivery), job });
       this.#held.clear();
-      // Some never come back, because another consumer receives them.
+      // Bound the list, because some messages go to another consumer and never come back.
       this.#requeued = this.#requeued.slice(-2 * this.#trigger.settings.prefetch);
     }
   }
 
-  /** Read for each connection, because they may have been replaced or sealed under a new key. */
+  /** The credentials are read for each connection, because they may have been replaced or sealed under a new key. */
   #credentials(): Credentials {
     const { id, secrets } = this.#deps.stateStore.triggers.get(this.#trigger.id) ?? this.#trigger;
     const opened = this.#deps.vault.open(`trigger ${id}`, secrets);

@@ -61,8 +61,8 @@ export async function startRun(
       secrets: [],
       idempotencyKey: runKey(trigger.id, id, message, repeat),
     });
-    // RabbitMQ 4 restarts its count whenever a client publishes a dead letter again, so the key may be that of an earlier
-    // return, possibly with a body that has been corrected since.
+    // RabbitMQ 4 restarts its count whenever a client publishes a dead letter again, so the key may be that of an
+    // earlier return, possibly with a body that has been corrected since.
     const isSpent = submitted.ok
       ? hadFailed(submitted.value, atMs)
       : submitted.error.code === 'CONFLICT' && repeat === 0;

@@ -12,7 +12,7 @@ import { type Propose, unavailable } from '../../propose.ts';
 import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
 
-/** Each has its own connections from the master. */
+/** Each trigger has its own broker connections from the master. */
 const MAX_TRIGGERS = 100;
 
 export interface TriggerRequest {
