@@ -1,4 +1,4 @@
-/** A stored array as its readers see it, and what they derive from it. Pure. */
+/** A read-only view of a stored array, and values derived from it. Pure. */
 import { createHash } from 'node:crypto';
 import {
   type ArrayChunk,
@@ -8,12 +8,12 @@ import {
 } from '../../protocols/schema/array.ts';
 import type { ItemStates } from './items.ts';
 
-/** Live: it changes as commands are applied. */
+/** The view is live: it changes as commands are applied. */
 export interface ArrayView {
   readonly header: ArrayHeader;
   readonly items: Omit<ItemStates, 'set' | 'reset'>;
   readonly chunks: readonly ArrayChunk[];
-  /** Of the parameters in `chunks`. */
+  /** The total size of the parameters in `chunks`. */
   readonly itemBytes: number;
 }
 

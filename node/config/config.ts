@@ -7,15 +7,15 @@ import { homeDirectory } from '../os/home.ts';
 import type { UidRange } from '../worker/isolation/uid-range.ts';
 import { machineMemoryBytes } from '../worker/machine.ts';
 
-/** What a node is told at its start. `load.ts` gathers, validates and freezes it. */
+/** A node's configuration. `load.ts` gathers, validates and freezes it. */
 export interface NodeConfig {
-  /** Name for people. @default the host's name */
+  /** The node's display name. @default the host's name */
   readonly name: string;
-  /** Directory of everything that this node keeps. @default $XDG_STATE_HOME/fsched */
+  /** The directory for all of this node's persistent state. @default $XDG_STATE_HOME/fsched */
   readonly dataDir: string;
   /** Multiaddrs to listen on for the mesh; port 0 means any free port. @default [/ip4/127.0.0.1/tcp/8300] */
   readonly listen: readonly string[];
-  /** Multiaddrs by which others reach this node; empty: those that it listens on. @default [] */
+  /** Multiaddrs that are advertised to other nodes. Empty means the listen addresses. @default [] */
   readonly announce: readonly string[];
   /** @default 127.0.0.1:8200 */
   readonly rest: { readonly host: string; readonly port: number };
@@ -23,49 +23,45 @@ export interface NodeConfig {
   readonly functionUrls: NodeConfig['rest'] | null;
   /** Function URLs have the host name NAME.DOMAIN or NAME.TENANT.DOMAIN. @default localhost */
   readonly functionDomain: string;
-  /** HOST:PORT or multiaddr of members to join through, or where they are found (`Discovery`). @default [] */
+  /** Members to join through (HOST:PORT or multiaddr), or ways to discover them (see `Discovery`). @default [] */
   readonly join: readonly string[];
-  /** Whether nodes of this LAN find this one by multicast DNS. @default false */
+  /** Whether the node advertises itself on the LAN by multicast DNS. @default false */
   readonly mdns: boolean;
-  /**
-   * Networks (CIDR) where callers and members may send this node although no member, or webhook, should be there: see
-   * `DialRules`.
-   * @default []
-   */
+  /** Networks (CIDR) that the node may dial although `DialRules` would forbid them. @default [] */
   readonly allowDial: readonly string[];
   /** Private hosts that dependency builds and image pulls may reach: see `RegistryPolicy`. @default [] */
   readonly allowRegistry: readonly string[];
-  /** What this node is good for: runs may require it. @default [] */
+  /** Labels that runs can require or prefer. @default [] */
   readonly label: readonly string[];
   /** File that holds the join token. @default DATA-DIR/join-token */
   readonly tokenFile: string | null;
-  /** How long a new cluster's first join token lets nodes in, ms; null: until it is revoked. @default 24 h */
+  /** The lifetime of a new cluster's first join token, in ms. Null means until it is revoked. @default 24 h */
   readonly foundingTokenTtl: number | null;
-  /** File that holds this node's own API token; null: DATA-DIR/api-token, which the node makes. @default null */
+  /** The file with this node's own API token. Null means DATA-DIR/api-token, which the node creates. @default null */
   readonly apiTokenFile: string | null;
-  /** Certificate of REST in PEM, with its chain; null: HTTP without encryption. Read again at SIGHUP. @default null */
+  /** The PEM certificate chain for REST, reloaded on SIGHUP. Null serves plain HTTP. @default null */
   readonly tlsCert: string | null;
   /** Private key of `tlsCert`. @default null */
   readonly tlsKey: string | null;
-  /** Names that REST is reached by beside IP addresses and localhost, through a reverse proxy say. @default [] */
+  /** Host names that REST accepts besides IP addresses and localhost, such as a reverse proxy's. @default [] */
   readonly allowedHost: readonly string[];
   /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
   readonly proxyTimeout: number | 'auto' | null;
-  /** Requests a second that each caller of REST may make; null: any number. @default 200 */
+  /** REST requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
-  /** How LLC partitions are held. @default auto */
+  /** How LLC partitions are enforced. @default auto */
   readonly llc: 'auto' | 'resctrl' | 'emulated' | 'unenforced';
-  /** Overrides what the machine says of its cache. @default null */
+  /** Overrides the detected cache geometry. @default null */
   readonly llcGeometry: { readonly ways: number; readonly wayBytes: number } | null;
-  /** Memory bandwidth of the shared pool, percent, where the machine can allocate it; null: no limit. @default null */
+  /** The shared pool's memory bandwidth in percent, if the hardware can limit it. Null: no limit. @default null */
   readonly poolBandwidth: number | null;
-  /** Whether runs in partitions are limited to the memory bandwidth that they may need. @default false */
+  /** Whether runs in partitions are limited to their estimated memory bandwidth. @default false */
   readonly runBandwidth: boolean;
-  /** While it is master: whether sizes that runs came with are measured unasked, when the cluster is idle. @default off */
+  /** Whether this node, as master, benchmarks observed input sizes while the cluster is idle. @default off */
   readonly backgroundProfiling: 'off' | 'idle';
-  /** How many members vote at most; odd. @default 5 */
+  /** The maximum number of voters. It must be odd. @default 5 */
   readonly voters: number;
-  /** How long a voter may be silent before another member votes in its place, ms; null: for ever. @default 300000 */
+  /** How long a voter may be unresponsive before another member replaces it, in ms. Null: never. @default 300000 */
   readonly replaceVoterAfter: number | null;
   /** Largest task file, bytes. @default 268435456 */
   readonly maxUploadBytes: number;
@@ -75,85 +71,87 @@ export interface NodeConfig {
   readonly bundleCacheBytes: number;
   /** Whether this node builds the dependencies of functions. @default true */
   readonly builds: boolean;
-  /** What builds reach. `auto`: the proxy, except in a cluster of an earlier release or without a sandbox. @default auto */
+  /**
+   * The network that builds can reach. `auto` uses the proxy, except in a cluster founded by an earlier release or
+   * without a sandbox. @default auto
+   */
   readonly buildNetwork: 'auto' | 'proxy' | 'host';
   /** Time limit of each step of a dependency build. @default 900000 */
   readonly buildTimeLimitMs: number;
-  /** Longest queue of runs. @default 1024 */
+  /** The maximum number of queued runs. @default 1024 */
   readonly queueLimit: number;
   /** Finished runs that are kept per tenant; null: DEFAULT_KEPT_RUNS. @default null */
   readonly keepRuns: number | null;
-  /** And for so long, ms; null: as long as there is room. @default null */
+  /** The maximum age of finished runs, in ms. Null means no age limit. @default null */
   readonly keepRunsFor: number | null;
-  /** Their records, logs and return values per tenant; null: no limit. @default 10 GiB */
+  /** The size limit per tenant for the records, logs and values of finished runs. Null: no limit. @default 10 GiB */
   readonly keepRunsBytes: number | null;
   /** How long this node keeps the logs and statistics of direct calls, in ms. @default 7 days */
   readonly keepLogsFor: number;
-  /** Their size per tenant on this node. @default 256 MiB */
+  /** The size limit per tenant for call logs and statistics on this node. @default 256 MiB */
   readonly keepLogsBytes: number;
-  /** Older finished runs are archived on disk. @default 2000 */
+  /** The number of finished runs in memory. Older ones are archived on disk. @default 2000 */
   readonly runsInMemory: number;
-  /** Time limit of a run that asks for none. @default 60000 */
+  /** The time limit of a run that sets none. @default 60000 */
   readonly timeLimitMs: number;
-  /** How long a node that is stopped waits for its runs. @default 30000 */
+  /** How long a stopping node waits for its runs, in ms. @default 30000 */
   readonly drainTimeout: number;
-  /** Kept of each output stream of a run. @default 1048576 */
+  /** The maximum retained size of each output stream of a run. @default 1048576 */
   readonly outputLimitBytes: number;
-  /** One user for all programs. @default users of their own where the node runs as root, else the node's user */
+  /** One user for all programs. @default a separate user per run if the node is root, else the node's user */
   readonly runAs: string | null;
-  /** Ids that runs get as users of their own, where the node runs as root. @default 60800-61183 */
+  /** The uids that are allocated to runs if the node runs as root. @default 60800-61183 */
   readonly runUids: UidRange | null;
-  /** Whether programs run in a sandbox (bubblewrap); `auto`: where it works. @default auto */
+  /** Whether programs run in a sandbox. `auto` uses one if it works on this machine. @default auto */
   readonly sandbox: 'auto' | 'on' | 'off';
   /** Whether programs in the sandbox reach the network. @default false */
   readonly sandboxNetwork: boolean;
   /** Whether functions that request network access get it. `sandboxNetwork` implies it. @default false */
   readonly allowNetwork: boolean;
   /**
-   * Memory that a run may use, bytes; null: any. A run that takes all brings down the node and its neighbours.
-   * @default 80 % of the machine's
+   * A run's memory limit in bytes. Without one (null), a run can exhaust the memory of the node and of other runs.
+   * @default 80 % of the machine's memory
    */
   readonly memoryLimit: number | null;
-  /** CPUs' worth of time that a run may use; held by control groups only. @default null */
+  /** A run's CPU time limit, in CPUs. Only cgroups can enforce it. @default null */
   readonly cpuLimit: number | null;
-  /** Processes and threads of a run: enough for a thread pool on each CPU of a large machine. @default 512 */
+  /** A run's limit on processes and threads. The default fits a thread pool on a large machine. @default 512 */
   readonly processLimit: number | null;
-  /** Files that a process of a run may have open: the usual soft limit. @default 1024 */
+  /** The open-file limit of each process of a run. The default is the usual soft limit. @default 1024 */
   readonly openFileLimit: number | null;
-  /** What a run may keep on disk, bytes; also the largest file that it may write. @default 1073741824 */
+  /** A run's disk usage limit in bytes, which also limits the size of each file. @default 1073741824 */
   readonly diskLimit: number | null;
-  /** Files and directories that a run may keep: as many as a usual file system of 1 GiB has. @default 65536 */
+  /** A run's limit on files and directories. The default is typical of a 1 GiB file system. @default 65536 */
   readonly fileLimit: number | null;
   /**
-   * What the node keeps of its disks for its own log; below it no run is started and no upload taken.
-   * @default 5 % of the file system, at least 64 MiB
+   * Disk space reserved for the Raft log. With less free space, the node accepts no runs or uploads. @default 5 % of
+   * the file system, at least 64 MiB
    */
   readonly diskReserve: ReserveSize;
   /**
-   * Directory of the working directories where programs run as another user without a sandbox. @default
-   * /var/lib/fsched/…
+   * The parent of the run directories if programs run as another user without a sandbox. @default /var/lib/fsched/…
    */
   readonly workDir: string | null;
-  /** Between two heartbeats of the master. @default 100 */
+  /** The interval between the master's heartbeats. @default 100 */
   readonly heartbeatMs: number;
   /** Shortest election timeout; the longest is twice that. @default 600 */
   readonly electionTimeoutMs: number;
-  /** Entries after which the state takes the place of the beginning of the log. @default 10000 */
+  /** The number of log entries between snapshots. @default 10000 */
   readonly compactAfter: number;
   /** @default info */
   readonly logLevel: LogLevel;
-  /** Of the collector that traces are sent to; null: none are made. @default OTEL_EXPORTER_OTLP_ENDPOINT */
+  /** The collector for traces. Null disables tracing. @default OTEL_EXPORTER_OTLP_ENDPOINT */
   readonly otlpEndpoint: string | null;
   /** The collector of function logs; null: they are not exported. @default OTEL_EXPORTER_OTLP_LOGS_ENDPOINT */
   readonly otlpLogsEndpoint: string | null;
-  /** auto: for people where standard error is a terminal, else JSON. @default auto */
+  /** `auto` means `pretty` if standard error is a terminal, and otherwise `json`. @default auto */
   readonly logFormat: 'auto' | 'pretty' | 'json';
 }
 
-/** Voters beyond this many slow every write and save nobody (Raft, section 5.1: seven survive three losses). */
+/** Seven voters tolerate three failures. More would slow every write for little gain. */
 export const MAX_VOTERS = 7;
 
-/** What the defaults take from the machine. */
+/** The machine properties that defaults depend on. */
 export interface Host {
   readonly name: string;
   readonly homeDirectory: string;
@@ -175,7 +173,7 @@ export function defaultDataDir(environment: Environment, { homeDirectory }: Host
   return join(state, 'fsched');
 }
 
-/** As OpenTelemetry names it for all programs; null: it is told nothing. */
+/** The trace endpoint from OpenTelemetry's standard variables, or null if none is set. */
 function otlpEndpointOf(environment: Environment): string | null {
   const { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: ofTraces, OTEL_EXPORTER_OTLP_ENDPOINT: ofAll } = environment;
   return environment.OTEL_SDK_DISABLED === 'true' ? null : ofTraces || ofAll || null;
@@ -189,7 +187,7 @@ function otlpLogsEndpointOf(environment: Environment): string | null {
   return ofLogs || (exporter === 'otlp' && ofAll) || null;
 }
 
-/** The defaults that are the same everywhere, stated once. */
+/** The defaults that do not depend on the machine. */
 export const FIXED_DEFAULTS = {
   listen: [`/ip4/127.0.0.1/tcp/${DEFAULT_MESH_PORT}`],
   announce: [],

@@ -1,8 +1,8 @@
-/** The configuration of a node that runs: some of it may change, the rest is as it was at the start. */
+/** The configuration of a running node. Only the options in `LIVE_OPTIONS` can change without a restart. */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeConfig } from './config.ts';
 
-/** Options that are read each time they are needed, so that another value holds from then on. */
+/** These options are read on every use, so a new value takes effect immediately. */
 export const LIVE_OPTIONS = [
   'rateLimit',
   'voters',
@@ -24,14 +24,14 @@ export const LIVE_OPTIONS = [
 ] as const satisfies readonly (keyof NodeConfig)[];
 
 export interface ConfigChanges {
-  /** By key, what holds now. */
+  /** The options that changed, with their new values. */
   readonly changed: Partial<NodeConfig>;
-  /** Keys of what was written differently too, and holds only after a restart. */
+  /** The changed options that take effect only after a restart. */
   readonly needRestart: readonly string[];
 }
 
 export class LiveConfig {
-  /** One object for ever: who reads an option of it when it is needed reads what holds then. */
+  /** This object is updated in place, so its holders always read the current values. */
   readonly now: NodeConfig;
 
   constructor(config: NodeConfig) {

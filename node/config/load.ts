@@ -1,6 +1,6 @@
 /**
- * Gathers a node's configuration: flags win over environment over file over defaults. The result is
- * validated, whole and frozen; what is wrong is told in a sentence that says what to write, and where.
+ * Loads a node's configuration. The precedence is flags, environment, file, defaults. The result is complete,
+ * validated and frozen. Each error names the source of the bad value and says what to write.
  */
 
 import { dirname, resolve } from 'node:path';
@@ -14,11 +14,11 @@ import { textOf } from './values.ts';
 
 export type ConfigErrorCode = 'FILE_UNREADABLE' | 'FILE_NOT_JSON' | 'UNKNOWN_KEY' | 'BAD_VALUE' | 'CONFLICT';
 
-/** `message` is for the person who wrote the configuration. */
+/** `message` is shown to the operator. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
   readonly code: ConfigErrorCode;
-  /** Keys of the options that it is about, as in the file; none: it is about the file itself. */
+  /** The keys of the affected options. Empty if the error is about the file itself. */
   readonly keys: readonly string[];
   constructor(code: ConfigErrorCode, keys: readonly string[], message: string, options?: ErrorOptions) {
     super(message, options);
@@ -28,7 +28,7 @@ export class ConfigError extends Error {
 }
 
 export interface ConfigSources {
-  /** By key of `NodeConfig`, as written on the command line; `config` names the file. */
+  /** Raw command-line values by `NodeConfig` key. `config` names the configuration file. */
   readonly flags: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly environment: Environment;
   readonly workingDirectory: string;
@@ -39,16 +39,16 @@ interface Written {
   readonly value: unknown;
   /** The digits of a JSON number, because `5.000` parses to 5. */
   readonly source?: string | null;
-  /** The place as a person knows it: `--rest`, `FSCHED_REST`, `"rest" in FILE`. */
+  /** The source as shown in errors: `--rest`, `FSCHED_REST` or `"rest" in FILE`. */
   readonly place: string;
-  /** What relative paths are relative to. */
+  /** The directory against which a relative path is resolved. */
   readonly base: string;
 }
 
 export interface ExaminedConfig {
-  /** What is wrong stands at its default. */
+  /** Invalid options have their default values here. */
   readonly config: NodeConfig;
-  /** Everything that is wrong, not only the first. */
+  /** All errors, not only the first. */
   readonly faults: readonly ConfigError[];
   /** Accepted values that may not mean what was intended. */
   readonly warnings: readonly string[];
@@ -101,12 +101,12 @@ export async function examineConfig(sources: ConfigSources): Promise<ExaminedCon
   }
   const whole = deepFreeze(config as unknown as NodeConfig);
   const wrong = new Set(faults.flatMap(({ keys }) => keys));
-  // Of what could not be read nobody knows how it goes with the rest.
+  // Skip conflicts that involve an invalid option, because its intended value is unknown.
   faults.push(...conflicts(whole).filter(({ keys }) => !keys.some((key) => wrong.has(key))));
   return { config: whole, faults, warnings };
 }
 
-/** Variables of the CLI, and those that a node gives its programs: a node may well be started by one. */
+/** Variables that belong to the CLI, or that a node sets for its programs, which may themselves start a node. */
 const OTHER_VARIABLES: readonly string[] = [
   'FSCHED_API',
   'FSCHED_API_TOKEN',
@@ -122,7 +122,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'FSCHED_TASK_ID',
 ];
 
-/** Variables that look like ours and say nothing to a node, each with the one that was perhaps meant. */
+/** Finds FSCHED_ variables that are not options, each with the closest valid name. */
 export function unknownVariables(
   environment: Environment,
 ): readonly { readonly variable: string; readonly meant: string }[] {
@@ -133,7 +133,7 @@ export function unknownVariables(
     .map((variable) => ({ variable, meant: nearest(variable, [...options, 'FSCHED_CONFIG']) }));
 }
 
-/** The value that wins; an empty environment variable counts as unset. */
+/** Finds the value with the highest precedence. An empty environment variable counts as unset. */
 function find(option: NodeOption, sources: ConfigSources, file: ConfigFile | null): Written | null {
   const { flags, environment, workingDirectory } = sources;
   const flag = flags[option.key];
@@ -188,7 +188,7 @@ function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {
     });
 }
 
-/** What no option can check alone. */
+/** Checks the constraints that involve several options. */
 function conflicts({ tlsCert, tlsKey, electionTimeoutMs, heartbeatMs }: NodeConfig): readonly ConfigError[] {
   const found: ConfigError[] = [];
   if ((tlsCert === null) !== (tlsKey === null)) {
@@ -204,7 +204,7 @@ function conflicts({ tlsCert, tlsKey, electionTimeoutMs, heartbeatMs }: NodeConf
   return found;
 }
 
-/** The candidate with the smallest edit distance, case aside. */
+/** The candidate with the smallest case-insensitive edit distance. */
 function nearest(word: string, candidates: readonly string[]): string {
   const distances = candidates.map((candidate) => editDistance(word.toLowerCase(), candidate.toLowerCase()));
   return candidates[distances.indexOf(Math.min(...distances))] ?? '';

@@ -1,4 +1,4 @@
-/** Parsers of single values that people write: each gives the value, or the sentence that says what to write. */
+/** Parsers for single option values. Each returns the value, or a message that says what to write instead. */
 import { NUMBER_SOURCE, readNumber } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
@@ -8,15 +8,15 @@ import type { Host } from './config.ts';
 
 /** Reads one value from a flag, an environment variable or a JSON file; an error says what to write. */
 export type Parse<T> = (value: unknown, host: Host) => Outcome<T, string>;
-/** As `Parse`, of what is the same on every machine. */
+/** A `Parse` that does not depend on the machine. */
 type ParseAnywhere<T> = (value: unknown) => Outcome<T, string>;
 
 const shown = (value: unknown) => JSON.stringify(value) ?? String(value);
 
-/** The text that an option is written as, without the blanks around it. */
+/** Converts a value to trimmed text. */
 export const textOf = (value: unknown): string => (typeof value === 'string' ? value.trim() : shown(value));
 
-/** Control characters in names of files would surprise somebody in a terminal or a log. */
+/** Rejects control characters, because they would corrupt terminal output and logs. */
 export const parseText =
   (what: string, maxLength = 4096): ParseAnywhere<string> =>
   (value) =>
@@ -55,7 +55,7 @@ function sumTerms(text: string, units: Readonly<Record<string, number>>): number
   return sum;
 }
 
-/** A number of `units`, as a JSON number or as text with an optional suffix; whole if not told otherwise. */
+/** Parses a JSON number, or text with an optional unit suffix. By default, the result is rounded to an integer. */
 function parseQuantity(
   units: Readonly<Record<string, number>>,
   min: number,
@@ -96,7 +96,7 @@ const TIME_UNITS = {
 export const parseSize = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity(SIZE_UNITS, min, max, 'a size in bytes such as 1048576, 512K or 256MiB');
 
-/** As `parse`, or `none`: null. */
+/** Extends `parse` to accept `none`, which gives null. */
 export const parseOrNone =
   <T>(parse: Parse<T>): Parse<T | null> =>
   (value, host) => {
@@ -117,7 +117,7 @@ export const parseMemory =
       : fail(`expected a share of at most 100% that is at least ${min} bytes, not ${shown(value)}`);
   };
 
-/** Of a disk: bytes, or a share of the file system such as 5%, which is then `atLeast` so much. */
+/** Parses a size in bytes, or a share of the file system such as 5%, which has a floor of `atLeast` bytes. */
 export const parseReserve =
   (min: number, max: number, atLeast: number): ParseAnywhere<ReserveSize> =>
   (value) => {
@@ -144,7 +144,7 @@ export const parseAmount = (min: number, max: number): ParseAnywhere<number> =>
 export const parseDuration = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity(TIME_UNITS, min, max, 'a duration such as 500ms, 60s, 5m or 60000 (milliseconds)');
 
-/** As `parseSize` reads it, in the largest unit that needs no fraction. */
+/** Formats a size for `parseSize`, in the largest unit that needs no fraction. */
 export function formatSize(bytes: number): string {
   for (const [unit, factor] of Object.entries({ GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 })) {
     if (bytes >= factor && bytes % factor === 0) return `${bytes / factor}${unit}`;
@@ -152,17 +152,17 @@ export function formatSize(bytes: number): string {
   return String(bytes);
 }
 
-/** As `parseDuration` reads it. */
+/** Formats a duration for `parseDuration`. */
 export const formatDuration = (ms: number): string =>
   ms >= 1000 && ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`;
 
-/** Below are the users of the system; 2^32 - 1 means no change (setresuid(2)). */
+/** Lower uids belong to system users, and 2^32 - 1 means "no change" in setresuid(2). */
 const UIDS = { first: 1000, last: 2 ** 32 - 2 };
-/** `nobody`, and what it was where an id had 16 bits. */
+/** The uid of `nobody`, and the 16-bit form of -1. */
 const NOBODY = [65_534, 65_535];
 const MAX_UIDS = 65_536;
 
-/** `60800-61183`. */
+/** Parses a range such as `60800-61183`. */
 export const parseUidRange: ParseAnywhere<UidRange> = (value) => {
   const match = /^(\d{1,10})-(\d{1,10})$/.exec(textOf(value));
   const [first, last] = [Number(match?.[1]), Number(match?.[2])];

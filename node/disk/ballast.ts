@@ -1,6 +1,6 @@
 /**
- * A file that only takes up room, to be thrown away when the log of the node has none: whoever filled the disk could
- * not take this part. It is made again once there is room.
+ * A placeholder file that is deleted to free space when the Raft log finds the disk full. It is recreated once there
+ * is enough free space again.
  */
 import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
@@ -9,10 +9,10 @@ import type { Logger } from '../lib/ports.ts';
 import type { Room } from './reserve.ts';
 import type { ReadSpace } from './space.ts';
 
-/** LevelDB writes its log of 4 MiB anew as a table when it is opened, and merges tables as they come. */
+/** Enough for LevelDB to rewrite its 4 MiB log as a table when it opens, and to compact tables afterwards. */
 export const BALLAST_BYTES = 16 * 1024 ** 2;
 const STEP_BYTES = 1024 ** 2;
-/** In which stat(2) counts. */
+/** The unit of `st_blocks` in stat(2). */
 const BLOCK_BYTES = 512;
 
 export interface BallastDependencies {
@@ -36,7 +36,7 @@ export class Ballast {
     this.#deps = dependencies;
   }
 
-  /** At the start of the node, which writes a little here and there: it gives it up where nothing else is free. */
+  /** Deletes the ballast if the disk is nearly full, because the node must write a few files to start. */
   async start(): Promise<void> {
     const found = await stat(this.#path).catch(() => null);
     this.#isThere = found !== null && found.blocks * BLOCK_BYTES >= this.#bytes;
@@ -44,7 +44,7 @@ export class Ballast {
     if (space !== null && space.freeBytes < this.#bytes) await this.giveUp();
   }
 
-  /** True when it was there: that much is free now. */
+  /** Deletes the ballast. Returns true if it existed, and so freed space. */
   async giveUp(): Promise<boolean> {
     await this.#making;
     const gone = await unlink(this.#path).then(
@@ -57,7 +57,7 @@ export class Ballast {
     return gone;
   }
 
-  /** Makes it where it is missing and there is room for it beside the reserve. */
+  /** Recreates a missing ballast if it fits in addition to the reserve. */
   keep(room: Room | null): void {
     if (this.#isThere || this.#making !== null || room === null || room.isLow) return;
     if (room.freeBytes < room.reserveBytes + this.#bytes) return;
@@ -66,7 +66,7 @@ export class Ballast {
     });
   }
 
-  /** Resolves when nothing of it is under way. */
+  /** Prevents further writes, and waits for one in progress. */
   async stop(): Promise<void> {
     this.#isThere = true;
     await this.#making;
@@ -76,7 +76,7 @@ export class Ballast {
     try {
       await rm(this.#path, { force: true });
       await using file = await open(this.#path, 'wx', 0o600);
-      // Not zeros: some file systems keep these for nothing.
+      // Write random bytes, because some file systems store zeros without allocating space.
       const step = randomBytes(Math.min(STEP_BYTES, this.#bytes));
       for (let left = this.#bytes; left > 0; left -= step.length) {
         await file.write(step, 0, Math.min(left, step.length));

@@ -1,29 +1,29 @@
 /**
- * The part of the disk that a node keeps for its own log. Below it nothing large is begun: no run, no upload. Whoever
- * writes there meanwhile (programs, other users of the disk) is looked at again and again.
+ * Reserves disk space for the node's Raft log. When free space falls below the reserve, the node accepts no runs or
+ * uploads. Free space is polled, because programs and other users also write to the disk.
  */
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Ballast } from './ballast.ts';
 import { type DiskSpace, mebibytes, type ReadSpace } from './space.ts';
 
 export interface ReserveSize {
-  /** Of the file system, 0 to 1. */
+  /** A fraction of the file system, from 0 to 1. */
   readonly share: number;
-  /** At least so much. */
+  /** The minimum size. */
   readonly bytes: number;
 }
 
 export interface DiskReserveDependencies {
-  /** What lies in the reserve is kept there. */
+  /** The ballast, which is recreated when there is enough free space. */
   readonly ballast: Pick<Ballast, 'keep' | 'stop'>;
   readonly readSpace: ReadSpace;
-  /** The node takes runs again, or no longer. */
+  /** Called when the node starts or stops accepting runs. */
   readonly onChange: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** How it stands where the room is tightest. */
+/** The status of the file system with the least free space relative to its reserve. */
 export interface Room {
   readonly directory: string;
   readonly freeBytes: number;
@@ -32,9 +32,9 @@ export interface Room {
 }
 
 const PERIOD_MS = 1_000;
-/** The log needs new files, too. */
+/** Inodes are reserved too, because the log creates files. */
 const RESERVED_FILES = 1_024;
-/** What was low must get so much better, or a node on the edge would change its mind with every look. */
+/** Hysteresis: a low disk recovers only at this multiple of the reserve, so that the status does not flap. */
 const RELIEF = 1.1;
 
 export class DiskReserve {
@@ -67,17 +67,17 @@ export class DiskReserve {
     await this.#deps.ballast.stop();
   }
 
-  /** Looks at another directory as well, which may lie on another disk. */
+  /** Also monitors this directory, which may be on another file system. */
   include(directory: string): void {
     this.#directories.add(directory);
   }
 
-  /** Null while nothing is known. */
+  /** Null until the disk has been measured. */
   get room(): Room | null {
     return this.#room;
   }
 
-  /** Null while there is room for runs and uploads; else why there is none, and what to do. */
+  /** Why the node accepts no runs or uploads, with the remedy. Null if there is enough space. */
   get shortage(): string | null {
     if (this.#room?.isLow !== true) return null;
     const { directory, freeBytes, reserveBytes } = this.#room;
@@ -113,7 +113,7 @@ export class DiskReserve {
   }
 }
 
-/** @param relief so many times the reserve must be free. @default 1 */
+/** @param relief the multiple of the reserve that must be free. @default 1 */
 export function judgeRoom(
   { sizeBytes, freeBytes, files, freeFiles }: DiskSpace,
   size: ReserveSize,

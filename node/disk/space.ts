@@ -1,16 +1,16 @@
-/** What is free on a file system (statfs(2)), and the errors of one that is full. */
+/** Reads the free space of a file system (statfs(2)), and recognises disk-full errors. */
 import { statfs } from 'node:fs/promises';
 
 export interface DiskSpace {
   readonly sizeBytes: number;
-  /** For a user without privileges: some file systems keep a part for root. */
+  /** The space available to unprivileged users. Some file systems reserve more for root. */
   readonly freeBytes: number;
-  /** Files that there can be; 0 where that isn't bounded. */
+  /** The total number of inodes, or 0 if it is unlimited. */
   readonly files: number;
   readonly freeFiles: number;
 }
 
-/** Null where it can't be told. */
+/** Returns null if the space cannot be determined. */
 export type ReadSpace = (path: string) => Promise<DiskSpace | null>;
 
 export const readSpace: ReadSpace = async (path) => {

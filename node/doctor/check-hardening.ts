@@ -1,4 +1,4 @@
-/** The steps of docs/security.md, as far as a machine and a configuration show whether they were taken. */
+/** Checks the hardening steps of docs/security.md that are visible in the machine and the configuration. */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tokenFault } from '../../protocols/schema/token.ts';
@@ -14,7 +14,7 @@ const OTHERS = 0o077;
 
 export async function checkHardening(config: NodeConfig, clock: Clock): Promise<Finding[]> {
   const { dataDir, tokenFile, apiTokenFile, tlsKey } = config;
-  // A member is known by its peer id: it starts without the token that let it in.
+  // A member is authenticated by its peer id, so it starts without a join token.
   const isMember = (await stat(join(dataDir, 'log')).catch(() => null)) !== null;
   const files = await Promise.all([
     isMember ? null : checkToken('join', '--token-file', tokenFile, join(dataDir, 'join-token')),
@@ -41,7 +41,7 @@ function checkExpiry({ foundingTokenTtl }: NodeConfig): Finding {
     : finding(what, 'ok', `the first join token expires after ${formatDuration(foundingTokenTtl)}`);
 }
 
-/** A file that the operator named must be there; the node makes its own. */
+/** A configured token file must exist. The default one need not, because the node creates it. */
 async function checkToken(
   kind: 'api' | 'join',
   flag: string,

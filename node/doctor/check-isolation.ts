@@ -1,4 +1,4 @@
-/** What would keep a run from its neighbours here: user and sandbox. */
+/** Checks how runs would be isolated on this machine: their user and their sandbox. */
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { formatUidRange } from '../worker/isolation/uid-range.ts';
 import { explainUserNamespaces } from '../worker/isolation/user-namespaces.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 
-/** What went wrong is told by the findings. */
+/** Problems are reported as findings instead of log lines. */
 export const SILENT: Logger = {
   error: () => undefined,
   warn: () => undefined,
@@ -22,7 +22,7 @@ export const SILENT: Logger = {
   child: () => SILENT,
 };
 
-/** Tries what a node would try, in a directory of its own. */
+/** Attempts the same setup as a node, in a temporary directory. */
 export async function checkIsolation(
   config: NodeConfig,
   searchPath: string,
@@ -30,7 +30,7 @@ export async function checkIsolation(
   native: NativeLauncher | null,
 ): Promise<Finding[]> {
   const runAs = chooseRunAs(config);
-  // A user that isn't there is no fault of the sandbox, which is tried as this user then.
+  // If the user does not exist, test the sandbox as the current user, so that it is not blamed for that.
   const exists = await succeeds(resolveIdentity(runAs));
   const sandbox = await checkSandbox(config, exists ? runAs : null, searchPath, { clock, native });
   return [await checkUser(runAs, config.sandbox !== 'off' && sandbox.state === 'ok'), sandbox];

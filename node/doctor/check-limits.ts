@@ -1,4 +1,4 @@
-/** Reports whether the limits of runs hold. */
+/** Reports whether the resource limits of runs are enforced. */
 import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { statusWithCgroups, statusWithoutCgroups } from '../worker/isolation/lim
 import { type Finding, finding, succeeds } from './finding.ts';
 import { nodeIn } from './listeners.ts';
 
-/** @param reported by the running node, whose control group is not that of this command */
+/** @param reported the running node's own status, since its cgroup differs from this command's */
 export async function checkLimits(
   { dataDir }: NodeConfig,
   reported: LimitStatus | undefined,
@@ -36,7 +36,7 @@ function describe(subject: string, { warning, priority }: LimitStatus): Finding 
     : finding('cgroups', 'missing', `on ${subject}, ${warning}${runs}`);
 }
 
-/** Predicts the status of a node that starts in this control group, without changing the group. */
+/** Predicts the status of a node that starts in this cgroup, without changing the cgroup. */
 export async function predictLimits(group: string | null): Promise<LimitStatus> {
   const without = (reason: string) => statusWithoutCgroups(reason, { hasRlimits: true, runsAsRoot: false });
   if (group === null) return without(NO_CGROUP_V2);

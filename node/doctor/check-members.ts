@@ -1,4 +1,4 @@
-/** What members say that a machine can't know of itself: whether its clock is right, and whether they reach its node. */
+/** Asks other members for what a machine cannot check alone: whether its clock is right and its node reachable. */
 import { join } from 'node:path';
 import type { Credential } from '../../protocols/proof/index.ts';
 import { joinCredential } from '../../protocols/proof/token-keys.ts';
@@ -16,16 +16,16 @@ import { SILENT } from './check-isolation.ts';
 import { type Finding, finding } from './finding.ts';
 import { listenersOf, nodeIn } from './listeners.ts';
 
-/** So many tell enough. */
+/** The maximum number of members to query. */
 const MOST_ASKED = 3;
 
 export interface MemberAnswer {
   readonly view: Inspection;
-  /** How far its clock is ahead of this machine's, as far as the way there and back lets one know; null: it tells no time. */
+  /** How far its clock is ahead of this machine's, accurate to the round-trip time. Null if it reports no time. */
   readonly aheadMs: number | null;
 }
 
-/** Asks a node for its view; null: it doesn't answer, or not to this credential. */
+/** Inspects a node. Returns null if it is unreachable or rejects the credential. */
 async function ask(target: string, credential: Credential, clock: Clock): Promise<MemberAnswer | null> {
   const begunAtMs = clock.nowMs();
   const asked = await inspectPeer(target, credential, { clock });
@@ -35,7 +35,7 @@ async function ask(target: string, credential: Credential, clock: Clock): Promis
   return { view, aheadMs: atMs === undefined ? null : atMs - (begunAtMs + clock.nowMs()) / 2 };
 }
 
-/** The node of a data directory, if it runs: whatever port it was given. */
+/** Inspects the node that is running in the data directory, on whichever port it listens. */
 export async function askOwnNode({ dataDir }: NodeConfig, clock: Clock): Promise<MemberAnswer | null> {
   const credential = await loadCredential(join(dataDir, 'peer-key')).catch(() => null);
   const pid = await nodeIn(dataDir);
@@ -55,7 +55,7 @@ async function credentialOf({ dataDir, tokenFile }: NodeConfig): Promise<Credent
   return token.ok ? joinCredential(token.value) : null;
 }
 
-/** Members other than the node of this machine, through whom it joins or whom it knows. */
+/** Inspects other members: the join targets, or the peers that the local node knows. */
 async function askOthers(
   config: NodeConfig,
   own: MemberAnswer | null,
@@ -83,7 +83,7 @@ export async function checkMembers(
   return [judgeClock(others), ...reached.filter((found) => found !== null)];
 }
 
-/** Against the one in the middle: one of several may be wrong itself. */
+/** Compares the clock with the members' median, because one of them may be wrong itself. */
 export function judgeClock(others: readonly MemberAnswer[]): Finding {
   const what = 'clock';
   const told = others.flatMap(({ view, aheadMs }) => (aheadMs === null ? [] : [{ view, aheadMs }]));
@@ -99,7 +99,7 @@ export function judgeClock(others: readonly MemberAnswer[]): Finding {
   return finding(what, 'missing', `${seconds} s ${how} ${name}: ${advice}`);
 }
 
-/** Whether those who were asked have a connection to this machine's node. */
+/** Checks that the queried members are connected to this machine's node. */
 export function judgeWayBack({ node }: Inspection, others: readonly MemberAnswer[]): Finding | null {
   if (others.length === 0) return null;
   const cutOff = others.filter(

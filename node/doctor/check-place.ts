@@ -1,4 +1,4 @@
-/** Where a node would keep its files and listen. */
+/** Checks the data directory, the disk and the listen addresses. */
 import { constants } from 'node:fs';
 import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -36,7 +36,7 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
   if (found === null) return finding(what, 'ok', `${directory} (not created yet)`);
   const node = await nodeIn(directory);
   if (node !== null) {
-    // Whoever has the ports, too, is the node that is asked about.
+    // A process that also has the configured ports is the node under examination, not a conflict.
     if (await isServing(node, config))
       return finding(what, 'ok', `${directory}; its node is running (process ${node})`);
     const message = `${directory} is in use by a running node (process ${node}): choose another directory with --data-dir`;
@@ -47,7 +47,7 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
   return finding(what, 'missing', message);
 }
 
-/** Whether a node would take runs and uploads. */
+/** Checks that there is enough free space to accept runs and uploads. */
 export async function checkRoom({ dataDir, diskReserve }: NodeConfig): Promise<Finding> {
   const space = await readSpace(await findExisting(join(dataDir, 'log')));
   if (space === null) return finding('disk', 'missing', `cannot determine the free space in ${dataDir}`);
@@ -58,7 +58,7 @@ export async function checkRoom({ dataDir, diskReserve }: NodeConfig): Promise<F
     : finding('disk', 'ok', told);
 }
 
-/** Whether what is uploaded can be started where it will lie. */
+/** Checks that the work directory is not on a noexec mount. */
 export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding> {
   const what = 'programs';
   const place = await realpath(await findExisting(join(dataDir, 'work')));
@@ -67,7 +67,7 @@ export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding>
   return finding(what, 'missing', message);
 }
 
-/** Whether other machines could take part. */
+/** Checks that other machines could reach the node. */
 export async function checkReach({ listen, announce, join: targets }: NodeConfig): Promise<Finding> {
   const told = announce.length > 0 ? announce : listen;
   const cutOff = whyCutOff(told, await placesOf(targets), hostsHere);
@@ -78,17 +78,17 @@ export async function checkReach({ listen, announce, join: targets }: NodeConfig
   return finding('reach', 'missing', message);
 }
 
-/** Whether a process listens where a node with this configuration would. */
+/** Whether a process listens on all ports of this configuration. */
 async function isServing(pid: number, { listen, rest }: NodeConfig): Promise<boolean> {
   const ports = (await listenersOf(pid)).map(({ port }) => port);
   return [...listen.map(portOf), rest.port].every((port) => ports.includes(port));
 }
 
 const PROBES = 11;
-/** A cluster on such a disk works, and each change waits for it. */
+/** A slower disk still works, but it delays every commit. */
 const SLOW_MS = 50;
 
-/** How long the log of a node would wait for its disk. */
+/** Measures the latency of a synchronous write, as the Raft log would see it. */
 export async function checkLatency({ dataDir }: NodeConfig): Promise<Finding> {
   const what = 'disk latency';
   const place = (await succeeds(stat(dataDir))) ? dataDir : await findExisting(dataDir);
@@ -131,7 +131,7 @@ export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
   ]);
 }
 
-/** @param own the process of the node that is asked about, if it runs */
+/** @param own the pid of the node under examination, if it is running */
 async function checkPort(what: string, flag: string, place: HostPort, own: number | null): Promise<Finding> {
   const code = await new Promise<string | null>((resolve) => {
     const server = createServer();

@@ -46,7 +46,7 @@ export async function cleanUp(
   return fail({ code: 'FAILED', message: `resctrl still has ${describeLeftovers(after)}: ${reason}` });
 }
 
-/** Empty unless a stopped node has left something. */
+/** Returns a finding only if a stopped node has left resctrl state behind. */
 export async function checkLeftovers(
   config: NodeConfig,
   searchPath: string,
@@ -94,7 +94,7 @@ async function stoppedNode(
         found === null ? emulator(options, dependencies)(topology) : new RealResctrl({ root: found.root });
       return await findLeftovers(fs, new GroupNames(bearer.id), fileNote(options.noteFile));
     },
-    /** Does what the start of the node would do. Returns the likely reason if that is not enough. */
+    /** Cleans up as a starting node would. Returns the likely reason, for use if leftovers remain. */
     async sweep(): Promise<string> {
       const chosen = await choosePartitions(options, dependencies);
       if (!chosen.ok) return chosen.error;

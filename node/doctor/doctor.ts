@@ -1,4 +1,4 @@
-/** Examines this machine: what a node with this configuration would find here. Changes nothing that stays. */
+/** Checks whether this machine can run a node with the given configuration. It makes no lasting changes. */
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,7 @@ import { type Finding, finding } from './finding.ts';
 
 const OLDEST_NODE = 20;
 
-/** @param open brings the launcher of programs. @default as a node does, in a folder that is removed */
+/** @param open opens the native launcher. @default as a node does, but in a temporary folder */
 export async function examine(
   config: NodeConfig,
   searchPath: string,
@@ -46,7 +46,7 @@ export async function examine(
   const launcher = opened.ok ? opened.value : null;
   try {
     const findings = await examineWith(config, searchPath, clock, launcher);
-    // Afterwards: it has made a sandbox by now, if it can.
+    // Check the launcher last, because by now it has tried to create a sandbox.
     return [checkLauncher(opened), ...findings];
   } finally {
     await launcher?.[Symbol.asyncDispose]();
@@ -109,7 +109,7 @@ async function checkInterpreters(searchPath: string): Promise<readonly Finding[]
   ];
 }
 
-/** What each is for, where it isn't. */
+/** The consequence of each tool being missing. */
 const TOOLS = {
   taskset: 'programs are not pinned to the CPUs of their domain',
   setpriv: 'programs may gain privileges, and outlive a node that crashes',
@@ -117,7 +117,7 @@ const TOOLS = {
   flock: 'resctrl changes are not locked against other programs',
 } as const;
 
-/** The launcher does what all but one are for. */
+/** The native launcher replaces all of these tools except flock. */
 async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Finding[]> {
   const [chain, flock] = await Promise.all([
     detectExecChain(searchPath),

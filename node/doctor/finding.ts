@@ -1,20 +1,19 @@
 export interface Finding {
-  /** Name of what was looked at. */
+  /** The name of the check. */
   readonly what: string;
-  /** `missing`: a node runs without it, with less; `failed`: it would not start, or not as it was told to. */
+  /** `missing`: a node runs with reduced functionality. `failed`: it would not start, or not as configured. */
   readonly state: 'ok' | 'missing' | 'failed';
-  /** What was found; where something is missing, what follows from that and what to do. */
+  /** The result and, for a problem, its consequence and remedy. */
   readonly message: string;
 }
 
-/** Makes the finding of one state of `what`. */
 export const finding = (what: string, state: Finding['state'], message: string): Finding => ({
   what,
   state,
   message,
 });
 
-/** What a test of a file gives that doesn't throw. */
+/** Whether the promise resolves. */
 export const succeeds = (attempt: Promise<unknown>): Promise<boolean> =>
   attempt.then(
     () => true,

@@ -1,14 +1,14 @@
-/** Who has a data directory, and who listens where, as the kernel tells it (proc_locks(5), proc_pid_net(5)). */
+/** Finds the process that owns a data directory or a listening port, from /proc (proc_locks(5), proc_pid_net(5)). */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HostPort } from '../net/addresses.ts';
 
 export interface Listener extends HostPort {
-  /** Of its socket. */
+  /** The socket's inode. */
   readonly inode: string;
 }
 
-/** The process of the node that runs in a data directory; null: none does, or it can't be seen from here. */
+/** The pid of the node that is running in a data directory. Null if there is none or it is not visible. */
 export async function nodeIn(dataDir: string): Promise<number | null> {
   const found = await stat(join(dataDir, 'log', 'LOCK')).catch(() => null);
   const locks = await readFile('/proc/locks', 'utf8').catch(() => '');
@@ -19,7 +19,7 @@ export async function nodeIn(dataDir: string): Promise<number | null> {
 
 const LISTENING = '0A';
 
-/** What is listened on in the network of a process. @default this one */
+/** The listening sockets in a process's network namespace. @default this process */
 async function listeners(pid: number | 'self' = 'self'): Promise<readonly Listener[]> {
   const stateStore = ['tcp', 'tcp6'].map((name) =>
     readFile(`/proc/${pid}/net/${name}`, 'latin1').catch(() => ''),
@@ -32,7 +32,7 @@ async function listeners(pid: number | 'self' = 'self'): Promise<readonly Listen
   });
 }
 
-/** An address is told in words of 32 bits, each with its bytes in the machine's order. */
+/** /proc prints an address as 32-bit words in the machine's byte order. */
 function decode(hex: string): string {
   const words = hex.match(/.{8}/g) ?? [];
   const bytes = words.flatMap((word) => [...Buffer.from(word, 'hex').reverse()]);
@@ -50,13 +50,13 @@ async function socketsOf(pid: number | string): Promise<ReadonlySet<string>> {
   return new Set(links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []));
 }
 
-/** Where a process listens. */
+/** The sockets on which a process listens. */
 export async function listenersOf(pid: number): Promise<readonly Listener[]> {
   const own = await socketsOf(pid);
   return (await listeners(pid)).filter(({ inode }) => own.has(inode));
 }
 
-/** Which process listens on a port; null: it can't be seen by this user. */
+/** The process that listens on a port, or null if this user cannot see it. */
 export async function holderOf(
   port: number,
 ): Promise<{ readonly pid: number; readonly program: string; readonly isNode: boolean } | null> {

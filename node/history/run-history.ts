@@ -1,6 +1,6 @@
 /**
- * Reads runs from the tables and the archive. Each method looks at both in the same turn of the event loop, so it cannot
- * miss a run that is being archived.
+ * Reads runs from the state store and the archive. Each method checks both in the same turn of the event loop, so it
+ * cannot miss a run that is being archived.
  */
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';

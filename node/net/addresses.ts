@@ -1,4 +1,4 @@
-/** Addresses that people write: where to listen, whom to dial, and which of them stay on this machine. */
+/** Parses and classifies the addresses that users write: listen addresses, dial targets and loopback hosts. */
 import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -42,10 +42,10 @@ export function isLoopback(host: string): boolean {
   return version === 0 ? bare === 'localhost' : loopback.check(bare, version === 4 ? 'ipv4' : 'ipv6');
 }
 
-/** Of the eight groups of an IPv6 address, those that one machine often has to itself. */
+/** An IPv6 host often controls a whole /64, which is the first four of the eight groups. */
 const PREFIX_GROUPS = 4;
 
-/** What a caller is counted by: an IPv4 address, or the /64 of an IPv6 address. One that IPv6 maps is an IPv4 address. */
+/** The key for per-client limits: an IPv4 address (also if it is IPv4-mapped), or the /64 of an IPv6 address. */
 export function networkOf(address: string): string {
   const plain = address.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/i, '');
   if (isIP(plain) !== 6) return plain;
@@ -56,7 +56,7 @@ export function networkOf(address: string): string {
   return `${[...groups, ...rest].slice(0, PREFIX_GROUPS).join(':')}::/64`;
 }
 
-/** The package takes a while to load, so only those wait for it who have an address to read. Null: it is none. */
+/** Returns null for an invalid multiaddr. The library is slow to load, so it is imported on demand. */
 async function parseMultiaddr(text: string): Promise<Multiaddr | null> {
   const { multiaddr } = await import('@multiformats/multiaddr');
   try {
@@ -68,7 +68,7 @@ async function parseMultiaddr(text: string): Promise<Multiaddr | null> {
 
 const TCP_ADDRESS = /^(?:\/ip6zone\/[\w.-]+)?\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/([0-9]{1,5})$/;
 
-/** Whether `text` is a multiaddr of TCP without /p2p, as members tell theirs to each other. */
+/** Whether `text` is a TCP multiaddr without /p2p, the form in which members advertise their addresses. */
 export function isDialable(text: string): boolean {
   const [, kind, host = '', port = ''] = TCP_ADDRESS.exec(text) ?? [];
   if (kind === undefined || Number(port) < 1 || Number(port) > 65_535) return false;
@@ -78,10 +78,10 @@ export function isDialable(text: string): boolean {
 /** The host in a multiaddr such as /ip4/10.0.0.1/tcp/8300; empty where there is none. */
 export const hostOf = (address: string): string => address.split('/')[2] ?? '';
 
-/** Its port; 0 where there is none. */
+/** The port in a multiaddr, or 0 if there is none. */
 export const portOf = (address: string): number => Number(address.split('/')[4] ?? 0);
 
-/** Reads where to listen: a multiaddr, or HOST:PORT with an IP address or `localhost`. Gives a multiaddr. */
+/** Parses a listen address (a multiaddr, or HOST:PORT with an IP address or `localhost`) into a multiaddr. */
 export async function parseListen(text: string): Promise<Outcome<string, string>> {
   if (text.startsWith('/')) {
     const components = (await parseMultiaddr(text))?.getComponents();
@@ -99,7 +99,7 @@ export async function parseListen(text: string): Promise<Outcome<string, string>
   return succeed(`/ip${family}/${host}/tcp/${parsed.value.port}`);
 }
 
-/** Reads whom to dial: HOST, HOST:PORT (IPv4, [IPv6] or a name) or a multiaddr, with or without /p2p. */
+/** Parses a dial target: HOST, HOST:PORT (IPv4, [IPv6] or a name) or a multiaddr, with or without /p2p. */
 export async function parseTarget(target: string): Promise<Outcome<Multiaddr, string>> {
   const text = target.trim();
   const address = await parseMultiaddr(text.startsWith('/') ? text : toMultiaddr(text));
@@ -110,10 +110,10 @@ export async function parseTarget(target: string): Promise<Outcome<Multiaddr, st
   );
 }
 
-/** Listened on by all of a machine's addresses; nobody can be reached there. */
+/** Wildcard addresses can be listened on, but not dialled. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
 
-/** Reads by what others reach a node, written as `parseTarget` takes it. Gives a multiaddr. */
+/** Parses an advertised address, in any form that `parseTarget` accepts, into a multiaddr. */
 export async function parseAnnounced(target: string): Promise<Outcome<string, string>> {
   const parsed = await parseTarget(target);
   if (!parsed.ok) return parsed;
@@ -125,7 +125,7 @@ export async function parseAnnounced(target: string): Promise<Outcome<string, st
       );
 }
 
-/** Empty for what names no host and port from 1; an IPv6 address without a port may do without brackets. */
+/** Returns '' for an invalid host or port 0. An IPv6 address without a port needs no brackets. */
 function toMultiaddr(text: string): string {
   for (const candidate of [text, `${text}:${DEFAULT_MESH_PORT}`, `[${text}]:${DEFAULT_MESH_PORT}`]) {
     const parsed = parseHostPort(candidate);

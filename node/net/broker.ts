@@ -15,7 +15,7 @@ export interface Message {
   readonly redelivered: boolean;
   /** Whether it is redelivered by a queue that counts deliveries, and may drop it after too many. */
   readonly nearsDeliveryLimit: boolean;
-  /** How often it was dead-lettered before, as far as its headers tell. */
+  /** How often it was dead-lettered before, according to its headers. */
   readonly failures: number;
 }
 

@@ -1,32 +1,32 @@
 /**
- * Which addresses a node dials that its operator didn't write: those that callers of the API name, and those that
- * members say of themselves. Without this rule a node could be sent to what only it can reach: services on its own
- * loopback, neighbours on its link, the credentials that clouds give out at fixed addresses.
+ * Restricts the addresses that a node dials on behalf of others: those that API callers name and those that members
+ * advertise. This prevents server-side request forgery against loopback services, link-local hosts and cloud metadata
+ * endpoints.
  */
 import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { hostOf, isLoopback } from './addresses.ts';
 
-/** Where no member can be. */
+/** Ranges that can never contain a member. */
 const NO_MEMBERS: readonly string[] = [
-  // "This host": Linux takes it for loopback.
+  // "This host", which Linux treats as loopback.
   '0.0.0.0/8',
-  // Of one link; clouds give out credentials at 169.254.169.254.
+  // Link-local. Cloud metadata services hand out credentials at 169.254.169.254.
   '169.254.0.0/16',
   // Multicast, reserved, broadcast.
   '224.0.0.0/3',
-  // Where other clouds answer their machines: Alibaba, Oracle, Azure.
+  // The metadata services of Alibaba, Oracle and Azure.
   '100.100.100.200/32',
   '192.0.0.192/32',
   '168.63.129.16/32',
-  // Unspecified, and IPv4 in an old dress.
+  // The unspecified address, and deprecated IPv4-compatible addresses.
   '::/96',
   'fe80::/10',
   'ff00::/8',
-  // Amazon's and Google's over IPv6.
+  // The IPv6 metadata services of Amazon and Google.
   'fd00:ec2::/32',
   'fd20:ce::254/128',
-  // IPv4 addresses of this list by way of a translator (NAT64) or a tunnel (6to4).
+  // The IPv4 ranges above, reached through NAT64 or 6to4.
   '64:ff9b::/104',
   '64:ff9b::7f00:0/104',
   '64:ff9b::a9fe:0/112',
@@ -41,7 +41,7 @@ const NO_MEMBERS: readonly string[] = [
   '2002:6464:64c8::/48',
 ];
 
-/** Where nobody outside can be, though members may. */
+/** Private ranges. Members may be in them, but external endpoints such as webhooks may not. */
 const INSIDE: readonly string[] = [
   '10.0.0.0/8',
   '100.64.0.0/10',
@@ -51,16 +51,16 @@ const INSIDE: readonly string[] = [
   '198.18.0.0/15',
   'fc00::/7',
   'fec0::/10',
-  // IPv4 in another dress: whoever is outside has an address of its own.
+  // Translated and tunnelled IPv4, which could lead to a private address. Public hosts do not need it.
   '64:ff9b::/96',
   '64:ff9b:1::/48',
   '2002::/16',
 ];
 
 export interface DialRulesOptions {
-  /** Multiaddrs that the node listens on: where all are loopback, its neighbours are on loopback too. */
+  /** The node's listen multiaddrs. If all are loopback, its peers are on loopback too, so dialling it is allowed. */
   readonly listen: readonly string[];
-  /** Networks (CIDR) or addresses that may be dialled whatever the rules say. */
+  /** Networks (CIDR) or addresses that are exempt from the rules. */
   readonly allowed: readonly string[];
 }
 
@@ -73,18 +73,18 @@ export class DialRules {
     this.#allowed = networks(allowed);
   }
 
-  /** Whether an IP address may be dialled; never true for a name. */
+  /** Whether a member at this IP address may be dialled. Always false for a host name. */
   permits(written: string): boolean {
     const end = parseAddress(written);
     if (end === null) return false;
     const { address, family } = end;
     if (this.#allowed.check(address, family)) return true;
-    // `BlockList` sees through IPv4 addresses that are mapped into IPv6.
+    // `BlockList` also matches IPv4-mapped IPv6 addresses.
     if (LOOPBACK.check(address, family)) return this.#loopback;
     return !FORBIDDEN.check(address, family);
   }
 
-  /** The same for what isn't of the cluster: nothing of this machine or of networks like its own, unless it is allowed. */
+  /** Like `permits`, for external endpoints. It also forbids loopback and private ranges, unless they are exempt. */
   permitsOutside(written: string): boolean {
     const end = parseAddress(written);
     if (end === null) return false;
@@ -104,13 +104,13 @@ export class DialRules {
 function parseAddress(
   written: string,
 ): { readonly address: string; readonly family: 'ipv4' | 'ipv6' } | null {
-  // A zone (fe80::1%eth0) says by which link, not whom.
+  // Drop the zone (fe80::1%eth0), which selects an interface and is not part of the address.
   const address = written.replace(/%.*$/, '');
   const version = isIP(address);
   return version === 0 ? null : { address, family: version === 4 ? 'ipv4' : 'ipv6' };
 }
 
-/** A network in CIDR notation or a single address, in parts; null for anything else. */
+/** Parses a CIDR network or a single address. Returns null for anything else. */
 export function parseNetwork(
   text: string,
 ): { readonly address: string; readonly prefix: number; readonly family: 'ipv4' | 'ipv6' } | null {
@@ -122,7 +122,7 @@ export function parseNetwork(
   return prefix <= widest ? { address, prefix, family: version === 4 ? 'ipv4' : 'ipv6' } : null;
 }
 
-/** Host and port of an address that is nothing but TCP to one machine, with or without a peer id; else null. */
+/** The host of a plain TCP multiaddr, with or without a peer id. Null for any other multiaddr. */
 export function tcpEnd(address: Multiaddr): { readonly host: string; readonly isName: boolean } | null {
   const [host, tcp, peer, ...rest] = address.getComponents();
   if (host?.value === undefined || tcp?.name !== 'tcp' || rest.length > 0) return null;

@@ -13,7 +13,7 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
-/** All other headers in their order, with names in lower case. */
+/** Returns the end-to-end headers in their original order, with lower-case names. */
 export function endToEndPairs({ headers, rawHeaders }: IncomingMessage): [name: string, value: string][] {
   const named = (headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
   const pairs: [string, string][] = [];

@@ -1,4 +1,6 @@
-/** Posts to addresses that callers of the API have named: only to the world outside, and to where the name leads now. */
+/**
+ * Posts to URLs that API callers have named. It resolves the name each time and connects only to permitted addresses.
+ */
 
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
 import { type IncomingHttpHeaders, request as requestHttp } from 'node:http';
@@ -28,7 +30,7 @@ export const postBy =
   ): Promise<Outcome<void, PostFailure>> => {
     const { protocol, hostname } = new URL(url);
     const address = hostname.replace(/^\[|\]$/g, '');
-    // Nobody looks up what is an address already.
+    // An IP address bypasses `lookup`, so check it here.
     if (isIP(address) !== 0 && !rules.permitsOutside(address))
       return Promise.resolve(fail({ message: forbidden(address) }));
     const send = protocol === 'https:' ? requestHttps : requestHttp;
@@ -37,7 +39,7 @@ export const postBy =
       method: 'POST',
       headers: { ...headers, 'content-length': Buffer.byteLength(body) },
       lookup: lookupBy(rules),
-      // A connection that is kept could lead where the name doesn't any more.
+      // Do not reuse connections, because the name may now resolve to another address.
       agent: false,
       signal: AbortSignal.timeout(timeoutMs),
     });
@@ -49,7 +51,7 @@ export const postBy =
     request.on('response', ({ statusCode: status = 0, headers }) => {
       const failure = { message: `it answered ${status}`, status, retryAfterMs: retryAfterMsOf(headers) };
       resolve(status >= 200 && status < 300 ? succeed(undefined) : fail(failure));
-      // Whatever else it says, nobody reads it.
+      // The response body is not needed.
       request.destroy();
     });
     request.end(body);

@@ -1,17 +1,17 @@
-/** What people write to join: a member, a name in DNS that stands for several, or the LAN (`membership/discovery.ts`). */
+/** Parses `--join` targets: a member, a DNS name for several members, or the LAN (see `membership/discovery.ts`). */
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { DEFAULT_MESH_PORT, isHost, parseTarget } from './addresses.ts';
 
-/** `--join` with this looks on the LAN. A machine of that name is written with its port. */
+/** This `--join` value searches the LAN. To join a host with this name, add its port. */
 export const LAN = 'mdns';
 
 export interface DnsName {
   readonly name: string;
-  /** Null: SRV records tell it. */
+  /** Null if the port comes from SRV records. */
   readonly port: number | null;
 }
 
-/** Reads `dns:NAME[:PORT]`; a name that begins with an underscore stands for its SRV records. Null: it is something else. */
+/** Parses `dns:NAME[:PORT]`, or returns null. A name that starts with an underscore refers to SRV records. */
 export function parseDnsName(text: string): DnsName | null {
   const [, name = '', digits] = /^dns:([^:]+)(?::([0-9]{1,5}))?$/.exec(text) ?? [];
   if (!isHost(name) || /^[0-9]+$/.test(name)) return null;
@@ -20,7 +20,7 @@ export function parseDnsName(text: string): DnsName | null {
   return port > 0 && port <= 65_535 ? { name, port } : null;
 }
 
-/** Reads what `--join` takes: a target, `dns:NAME[:PORT]` or `mdns`. */
+/** Validates a `--join` value: a dial target, `dns:NAME[:PORT]` or `mdns`. */
 export async function checkJoin(text: string): Promise<Outcome<void, string>> {
   if (text === LAN || parseDnsName(text) !== null) return succeed(undefined);
   if (/^dns:[^0-9]/.test(text))
@@ -29,5 +29,5 @@ export async function checkJoin(text: string): Promise<Outcome<void, string>> {
   return parsed.ok ? succeed(undefined) : parsed;
 }
 
-/** Whether it names a member, and not where members are found. */
+/** Whether the target is a member's address instead of a discovery method. */
 export const isPlain = (text: string): boolean => text !== LAN && parseDnsName(text) === null;

@@ -8,7 +8,7 @@ import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addre
 import { networks } from './dial-rules.ts';
 import { endpointOf } from './registry-policy.ts';
 
-/** As the usual variables have them. An empty string means none. */
+/** The values of HTTP_PROXY, HTTPS_PROXY and NO_PROXY. An empty string means unset. */
 export interface UpstreamSettings {
   http: string;
   https: string;
@@ -81,7 +81,7 @@ export async function tunnelThrough(proxy: URL, target: HostPort, signal: AbortS
       proxy: { ...endpointOf(proxy), ...credentials, type: proxy.protocol.startsWith('socks4') ? 4 : 5 },
       existing_socket: socket,
     }).catch(({ message }: Error) => {
-      // The library's error holds the credentials.
+      // Do not keep the library's error as the cause, because it contains the credentials.
       throw new Error(message);
     });
     return socket;

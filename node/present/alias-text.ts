@@ -26,6 +26,6 @@ export const aliasesOfVersion = (
     return canary === null ? name : `${name} ${formatWeight(1 - canary.weight)}`;
   });
 
-/** With their share, by which versions with different weights can be compared. */
+/** Includes the error rate, so that versions with different weights can be compared. */
 export const describeErrors = ({ calls, errors }: Record<'calls' | 'errors', number>): string =>
   errors === 0 ? '0' : `${errors} (${Number(((100 * errors) / calls).toPrecision(3))}%)`;

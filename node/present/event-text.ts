@@ -1,4 +1,4 @@
-/** What became of a member, after its name: for all who tell people of events. */
+/** The phrase that follows a member's name in an event description, for the CLI and the dashboard. */
 export const MEMBER_WORDS = {
   'member-joined': 'has joined',
   'member-left': 'was removed',

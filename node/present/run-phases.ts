@@ -1,16 +1,16 @@
-/** Where the time of a run went, phase by phase, each where it lies between the request and the record of its end. Pure. */
+/** Splits the life of a run, from its submission to its recorded end, into phases. Pure. */
 import type { RunDetail } from '../../client/index.ts';
 
 export interface Phase {
   readonly name: string;
-  /** Since the run was created. */
+  /** Milliseconds since the run was created. */
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 /**
- * Empty for a run that was never placed. What isn't known, as of runs of older versions, belongs to the phase that ends
- * next. With `nowMs`, an unfinished run also gets its current phase.
+ * Empty for a run that was never placed. If a boundary is unknown, as for runs from older releases, the time counts
+ * towards the next phase. With `nowMs`, an unfinished run also gets its current phase.
  */
 export function phasesOf(
   {
@@ -26,7 +26,7 @@ export function phasesOf(
   nowMs?: number,
 ): readonly Phase[] {
   if (assigned_at === null) return [];
-  // A run that its second attempt has won tells the times of that one, before which the first had its place.
+  // If the speculative attempt won, the run has that attempt's times. Derive when the first one was placed.
   const beatenAt = race?.beaten_node
     ? new Date(Date.parse(assigned_at) - 1000 * race.after_seconds).toISOString()
     : null;

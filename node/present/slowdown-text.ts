@@ -1,4 +1,4 @@
-/** The receipt of a run in words, for the CLI and the dashboard. Pure. */
+/** Describes a run's slowdown estimate, for the CLI and the dashboard. Pure. */
 
 import type { RunDetail } from '../../client/index.ts';
 import { formatSeconds } from '../lib/format.ts';

@@ -1,4 +1,4 @@
-/** What came of a race, in the words of command line and dashboard. Pure. */
+/** Describes the outcome of speculative execution, for the CLI and the dashboard. Pure. */
 import type { Run, RunDetail } from '../../client/index.ts';
 import { formatSeconds } from '../lib/format.ts';
 
@@ -8,7 +8,7 @@ const RACES: Readonly<Partial<Record<Run['state'], string>>> = {
   cancelled: 'it was cancelled as no longer needed',
 };
 
-/** The second attempt, why there was one, and which of the two gave the result. */
+/** Describes the speculative attempt, why it was started, and which attempt produced the result. */
 export function describeRace(
   race: NonNullable<RunDetail['race']>,
   nameOf: (node: string) => string = String,

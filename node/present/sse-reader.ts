@@ -3,16 +3,16 @@
 import { createParser } from 'eventsource-parser';
 import type { Event } from '../../client/index.ts';
 
-/** Above any piece that a node sends; what is no node may send for ever. */
+/** Larger than any event that a node sends. A server that is not a node could send without end. */
 const MAX_PIECE = 1024 ** 2;
 
 export interface EventPiece {
-  /** Null: it says none. A piece without data has one, too: so far the node has looked. */
+  /** Null if the block has no id. A block without data can have one too, which advances the resume position. */
   readonly id: string | null;
   readonly data: Event | null;
 }
 
-/** What was sent is no stream of events of a node. */
+/** The response is not a valid event stream. */
 export class NoEventsError extends Error {
   override readonly name = 'NoEventsError';
 }

@@ -1,19 +1,19 @@
-/** Whose each way of a last-level cache is, for all that draw one. Pure. */
+/** Determines the owner of each way of a last-level cache, for drawing. Pure. */
 import type { Domain } from '../../client/index.ts';
 import type { Hold } from '../../protocols/schema/capacity.ts';
 
 export type WayOwner =
   | { readonly kind: 'free' | 'reserve' | 'foreign' | 'pool' }
-  /** `hold`: `counted` where nobody knows which ways the run has, only how many. */
+  /** `hold` is `counted` if the run has a number of ways but no mask. */
   | { readonly kind: 'run'; readonly runId: string; readonly hold: Hold };
 
-/** Way 0 first. */
+/** Returns the owners starting with way 0. */
 export function wayOwners({ ways, masks, runs }: Pick<Domain, 'ways' | 'masks' | 'runs'>): WayOwner[] {
   const owners = Array.from({ length: ways }, (): WayOwner => ({ kind: 'free' }));
   const fill = (mask: number, owner: WayOwner): void => {
     for (let way = 0; way < ways; way++) if (hasWay(mask, way)) owners[way] = owner;
   };
-  /** The lowest ways that are free: nobody knows which, only how many. */
+  /** Assigns the lowest free ways to an owner that has a way count but no mask. */
   const count = (wanted: number, owner: WayOwner): void => {
     let left = wanted;
     for (let way = 0; way < ways && left > 0; way++) {
@@ -33,5 +33,5 @@ export function wayOwners({ ways, masks, runs }: Pick<Domain, 'ways' | 'masks' |
   return owners;
 }
 
-/** Beyond the 32nd way there are no masks. */
+/** Masks have only 32 bits. */
 export const hasWay = (mask: number, way: number): boolean => way < 32 && ((mask >>> way) & 1) === 1;

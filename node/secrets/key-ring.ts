@@ -1,6 +1,6 @@
 /**
- * The keys of the cluster that this node holds, in `DATA-DIR/cluster-key`: the one that secrets are sealed under, older
- * ones as long as something is sealed under them, and one that the master is about to bring into use. Oldest first.
+ * This node's copies of the cluster keys, stored oldest first in `DATA-DIR/cluster-key`: older keys that still seal a
+ * secret, the current key, and possibly one that the master is about to activate.
  */
 import { readFile } from 'node:fs/promises';
 import Type from 'typebox';
@@ -10,7 +10,7 @@ import { Mutex } from '../lib/mutex.ts';
 import { writeDurably } from '../os/durable-file.ts';
 import { keyIdOf } from './sealing.ts';
 
-/** Of what lies on disk; a change of the format takes the next and goes on reading this. */
+/** The file format. A new format must increment `format` and keep reading this one. */
 const KeyFile = Type.Object({
   format: Type.Literal(1),
   keys: Type.Array(Type.String({ pattern: `^[0-9a-f]{${2 * KEY_BYTES}}$` })),
@@ -26,7 +26,7 @@ type Keys = ReadonlyMap<KeyId, Uint8Array>;
 export class KeyRing {
   readonly #file: string;
   #keys: Keys;
-  /** Each change is made of what the one before it left. */
+  /** Serializes changes, because each one builds on the result of the previous one. */
   readonly #changes = new Mutex();
 
   private constructor(file: string, keys: Keys) {
@@ -52,10 +52,7 @@ export class KeyRing {
     return this.#keys.get(id) ?? null;
   }
 
-  /**
-   * Resolves once it is on disk.
-   * @param isOld one that others came after: it is forgotten with its like
-   */
+  /** Stores a key and resolves once it is on disk. @param isOld sorts it before the others, so it can be pruned */
   keep(key: Uint8Array, { isOld = false } = {}): Promise<void> {
     const id = keyIdOf(key);
     return this.#change((keys) => {
@@ -64,7 +61,7 @@ export class KeyRing {
     });
   }
 
-  /** Forgets the keys before the current one that nothing is sealed under; those after it are yet to be used. */
+  /** Deletes unused keys that are older than the current one. Newer keys are kept, since they are not active yet. */
   forgetOld(current: KeyId, inUse: ReadonlySet<KeyId>): Promise<void> {
     return this.#change((keys) => {
       const at = [...keys.keys()].indexOf(current);
@@ -74,7 +71,7 @@ export class KeyRing {
     });
   }
 
-  /** For a node that is no member any more. */
+  /** Deletes all keys, after this node was removed from its cluster. */
   forgetAll(): Promise<void> {
     return this.#change((keys) => (keys.size === 0 ? keys : new Map()));
   }
@@ -95,7 +92,7 @@ function parse(file: string, text: string): Keys {
   try {
     found = JSON.parse(text);
   } catch {
-    // Refused below; the parser's own words would have pieces of keys in them.
+    // Rejected below. The parser's own message would contain fragments of keys.
   }
   const known = check(KeyFile, found);
   if (!known.ok) {

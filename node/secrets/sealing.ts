@@ -1,6 +1,6 @@
 /**
- * Sealing: AES-256-GCM (NIST SP 800-38D) under the cluster's key. What it is sealed for is authenticated with it, so
- * that who may write the log can't move a secret into a task of their own, nor give it another name.
+ * Seals secrets with AES-256-GCM (NIST SP 800-38D) under the cluster key. The owner and name are authenticated too, so
+ * write access to the log is not enough to move a secret to another task or to rename it.
  */
 
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
@@ -8,11 +8,11 @@ import type { LoginKey } from '../../protocols/schema/registry-login.ts';
 import type { KeyId, SealedSecret, Secret } from '../../protocols/schema/secret.ts';
 
 const CIPHER = 'aes-256-gcm';
-/** Random ones are safe for 2^32 secrets a key (SP 800-38D, 8.3). */
+/** Random nonces are safe for 2^32 secrets per key (SP 800-38D, section 8.3). */
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** For what a secret is sealed. */
+/** The object that a secret is bound to. */
 export type Owner =
   | `task ${string}`
   | `run ${string}`
@@ -37,7 +37,7 @@ export function seal(key: Uint8Array, owner: Owner, { name, value }: Secret): Se
   return { name, size: value.length, sealed: { keyId, box } };
 }
 
-/** Null when it isn't what was sealed, for this owner under this name and key. */
+/** Decrypts a secret. Returns null if it was altered, or sealed for another owner, name or key. */
 export function open(key: Uint8Array, owner: Owner, { name, size, sealed }: SealedSecret): Secret | null {
   if (sealed === null) return null;
   const box = Buffer.from(sealed.box, 'base64');
@@ -53,6 +53,6 @@ export function open(key: Uint8Array, owner: Owner, { name, size, sealed }: Seal
   }
 }
 
-/** None of them has a NUL. */
+/** The associated data. No field contains a NUL, so the encoding is unambiguous. */
 const bound = (owner: Owner, name: string, keyId: KeyId): Buffer =>
   Buffer.from(['fsched secret 1', owner, name, keyId].join('\0'));

@@ -48,7 +48,7 @@ interface Program {
   readonly cpu: number;
   readonly bytes: number;
   readonly parameters: { readonly mode: 'chase' | 'stream'; readonly ms: number };
-  /** Null leaves it in resctrl's root group. */
+  /** Null leaves the program in resctrl's root group. */
   readonly cache: Pick<PartitionRequest, 'ways' | 'sensitive' | 'exclusive'> | null;
 }
 

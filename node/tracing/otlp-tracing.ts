@@ -1,7 +1,7 @@
 /**
- * Tells a collector of spans, by OTLP over HTTP. All of them are told when they are over and have places that were given
- * before, so that nodes can name one that another will tell; the library sends them, in batches, and reads the standard
- * variables for headers, certificates and the like.
+ * Exports spans to a collector with OTLP over HTTP. Spans are recorded after they end, with ids that were assigned in
+ * advance, so a node can refer to a span that another node will export. The library batches them and reads the
+ * standard variables for headers and certificates.
  */
 import { ROOT_CONTEXT, SpanKind, SpanStatusCode, type Tracer, trace } from '@opentelemetry/api';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
@@ -14,18 +14,18 @@ import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { Span, Tracing } from './tracing.ts';
 
 export interface OtlpOptions {
-  /** Of the collector; `/v1/traces` is added if it is missing, except to OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. */
+  /** The collector's URL. `/v1/traces` is added if it is missing, except to OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. */
   readonly endpoint: string;
-  /** What is said of this node with each span. */
+  /** The resource attributes that describe this node. */
   readonly resource: Readonly<Record<string, string>>;
 }
 
-/** So long a node that stops waits for a collector to take the last spans. */
+/** How long a stopping node waits to flush its last spans. */
 const FAREWELL_MS = 1_000;
 
 const KINDS = { client: SpanKind.CLIENT, server: SpanKind.SERVER } as const;
 
-/** Tells once when the collector takes no more, and once when it does again. */
+/** Logs once when exports start failing, and once when they recover. */
 class WatchedExporter extends OTLPTraceExporter {
   readonly #logger: Logger;
   #works = true;
@@ -52,7 +52,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   readonly #deps: { readonly clock: Clock; readonly random: Random };
   readonly #provider: TracerProvider;
   readonly #tracer: Tracer;
-  /** Traces whose id begins with less than this are told. */
+  /** A trace is sampled if the first 32 bits of its id are below this value. */
   readonly #toldBelow: number;
   #next: TraceParent | null = null;
 
@@ -68,7 +68,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
         : `${endpoint.replace(/\/+$/, '').replace(/\/v1\/traces$/, '')}/v1/traces`;
     const given = (part: (at: TraceParent) => string) => () => (this.#next === null ? '' : part(this.#next));
     this.#provider = new TracerProvider({
-      // What the operator says in OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES wins.
+      // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES override the node's own attributes.
       resource: resourceFromAttributes(resource).merge(detectResources({ detectors: [envDetector] })),
       sampler: new AlwaysOnSampler(),
       idGenerator: { generateTraceId: given(traceIdOf), generateSpanId: given(spanIdOf) },
@@ -84,7 +84,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
     return `00-${trace}-${random.id().slice(0, 16)}-${flags}`;
   }
 
-  /** Its span has the second half of its id; without a client that has a trace, all of the id is that of its own. */
+  /** A run's span id is the second half of its run id. Without a client trace, the run id is also the trace id. */
   ofRun({ id, traceparent }: Pick<RunSpec, 'id' | 'traceparent'>): TraceParent | null {
     if (!/^[0-9a-f]{32}$/.test(id)) return null;
     const [trace, flags] =
@@ -92,7 +92,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
     return `00-${trace}-${id.slice(16)}-${flags}`;
   }
 
-  /** The same at all nodes that have the same share. */
+  /** Deterministic, so nodes with the same sampling ratio make the same decision. */
   #flagsOf = (trace: string): string =>
     Number.parseInt(trace.slice(0, 8), 16) < this.#toldBelow ? '01' : '00';
 
@@ -120,7 +120,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   }
 }
 
-/** Of the traces that begin here; those that a client began say it themselves. Read as the library reads its variables. */
+/** The sampling ratio for traces that start here, from the standard variables. Clients sample their own traces. */
 function shareOf({
   OTEL_TRACES_SAMPLER: sampler = '',
   OTEL_TRACES_SAMPLER_ARG: share,
@@ -130,7 +130,10 @@ function shareOf({
   return part >= 0 && part <= 1 ? part : 1;
 }
 
-/** Seconds and nanoseconds: a bare number that is before the start of this process would be taken for one since then. */
+/**
+ * Converts to seconds and nanoseconds. The library would take a plain number from before this process started as
+ * relative to its start.
+ */
 const timeOf = (ms: number): [number, number] => [
   Math.floor(ms / 1000),
   Math.round((ms - 1000 * Math.floor(ms / 1000)) * 1e6),

@@ -1,44 +1,41 @@
-/**
- * Where time goes, for who collects traces. A port: `otlp-tracing.ts` speaks to a collector, and where there is none
- * nothing is told, and no part of it loaded.
- */
+/** The tracing interface, which `otlp-tracing.ts` implements. Without a collector, that module is never loaded. */
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Clock } from '../lib/ports.ts';
 
-/** Something that took its time, and is over. */
+/** A finished span. */
 export interface Span {
-  /** Its own place, as `within` gave it. */
+  /** The span's own context, as returned by `within`. */
   readonly at: TraceParent;
-  /** Null: it begins its trace. */
+  /** The parent's context, or null for a root span. */
   readonly cause: TraceParent | null;
   readonly name: string;
-  /** Whether it asked another process, or was asked by one. @default neither */
+  /** Whether the span sent a request to another process or served one. @default neither */
   readonly side?: 'client' | 'server' | undefined;
   readonly fromMs: number;
   readonly toMs: number;
   readonly attributes?: Readonly<Record<string, string | number>> | undefined;
-  /** What went wrong. @default null: nothing */
+  /** The error message, if the work failed. @default null */
   readonly error?: string | null;
 }
 
 export interface Tracing {
-  /** A place for something in the trace of its cause, or, null, in one that begins with it. */
+  /** Creates the context of a new span under `cause`, or of a new trace if `cause` is null. */
   within(cause: TraceParent | null): TraceParent;
-  /** That of a run, which all nodes know without being told; null: its id leads to none. */
+  /** The context of a run's span, which every node can derive. Null if the run id has the wrong form. */
   ofRun(spec: Pick<RunSpec, 'id' | 'traceparent'>): TraceParent | null;
   tell(span: Span): void;
 }
 
 export interface Step {
-  /** Null: nobody asked for it to be told. */
+  /** The parent's context. Without one, no span is recorded. */
   readonly cause: TraceParent | null | undefined;
   readonly name: string;
   readonly side?: Span['side'];
   readonly attributes?: Span['attributes'];
 }
 
-/** Does a piece of work and tells how long that took. `work` is given its place, for what it causes in turn. */
+/** Runs `work` and records it as a span. `work` receives the span's context, to pass on to its children. */
 export async function traced<T>(
   { tracing, clock }: { readonly tracing?: Tracing | undefined; readonly clock: Clock },
   { cause, ...step }: Step,

@@ -1,15 +1,15 @@
 /**
- * Asks the node that served this page. Addresses are relative to the page, so that a proxy may serve all of it under a
- * path of its own.
+ * The API client for the node that served this page. URLs are relative to the page, so that a proxy can serve
+ * everything under a path prefix.
  */
 
 import { createFschedClient, type Refusal } from '../../client/index.ts';
 import { explainProxyError } from '../rest/proxy-errors.ts';
 
-/** `UNREACHABLE`: nobody answered. */
+/** `UNREACHABLE` means that there was no response. */
 type Code = Refusal['code'] | 'UNREACHABLE';
 
-/** A refusal in the API's own words, or in ours where nobody answered. */
+/** An error response from the API, or a connection failure. */
 export class ApiFailure extends Error {
   override readonly name = 'ApiFailure';
   readonly code: Code;
@@ -23,8 +23,8 @@ export class ApiFailure extends Error {
 }
 
 /**
- * The token lies in the session storage of the browser: it outlives a reload, and neither the tab nor the browser. Other
- * tabs and other sites can't read it, and no script but ours runs here (see the policy in `rest/routes/dashboard.ts`).
+ * The token is kept in session storage, so it survives a reload but not the tab. Other tabs and sites cannot read it,
+ * and no foreign script runs here (see the policy in `rest/routes/dashboard.ts`).
  */
 const KEY = 'fsched-token';
 let token = readToken();
@@ -37,23 +37,23 @@ function readToken(): string | null {
   }
 }
 
-/** Null forgets it. */
+/** Stores the token, or clears it if `value` is null. */
 export function useToken(value: string | null): void {
   token = value;
   try {
     if (value === null) sessionStorage.removeItem(KEY);
     else sessionStorage.setItem(KEY, value);
   } catch {
-    // A browser that stores nothing: it is known until the page is loaded again.
+    // Without storage, the token lasts until the page is reloaded.
   }
 }
 
 export const knownToken = (): string | null => token;
 
-/** A call never has an `error`: it throws `ApiFailure`. `told` gives its answer alone. */
+/** Calls on this client throw `ApiFailure` instead of returning an `error`. */
 export const fsched = createFschedClient({ url: new URL('.', document.baseURI).href, fetch: send });
 
-/** While there is no master, what is read is what this node knows by itself; the header `Age` tells how old it may be. */
+/** Without a master, a read is repeated against the node's local state. The `Age` header bounds its staleness. */
 async function send(request: Request): Promise<Response> {
   try {
     return await sendOnce(request);
@@ -87,12 +87,12 @@ async function sendOnce(request: Request): Promise<Response> {
 
 export type Call<T> = Promise<{ readonly data?: T; readonly response: Response }>;
 
-/** @throws ApiFailure */
+/** Returns the response body of a call. @throws ApiFailure */
 export async function told<T>(call: Call<T>): Promise<T> {
   return (await call).data as T;
 }
 
-/** Headers tell whole seconds: a clock that differs by less than this is taken to be right. */
+/** The Date header has one-second resolution, so a smaller clock skew is ignored. */
 const NOTICEABLE_MS = 2_000;
 let skewMs = 0;
 
@@ -101,7 +101,7 @@ function noteDate(date: string | null): void {
   if (!Number.isNaN(differsMs)) skewMs = Math.abs(differsMs) < NOTICEABLE_MS ? 0 : differsMs;
 }
 
-/** By the clock of the cluster, whatever that of this machine says. In milliseconds since the epoch. */
+/** The current time by the cluster's clock, in milliseconds since the epoch. */
 export const clusterNow = (): number => Date.now() + skewMs;
 
 export const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -3,12 +3,12 @@ import { wordsOf } from './api.ts';
 
 interface AskButtonProps {
   readonly label: string;
-  /** Where several have the same label: it with what it is for. */
+  /** A fuller description, for buttons that share a label. */
   readonly title?: string;
   readonly ask: () => Promise<unknown>;
 }
 
-/** Asks the API for one thing. What comes of it is seen where that is shown; a refusal stands beside the button. */
+/** A button that sends one API request. An error is shown beside it; a success shows up in the page's data. */
 export function AskButton({ label, title, ask }: AskButtonProps) {
   const [isBusy, setBusy] = useState(false);
   const [refusal, setRefusal] = useState<string | null>(null);

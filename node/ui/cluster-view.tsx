@@ -101,7 +101,7 @@ export function NodeActions({ member }: { readonly member: Worker }) {
   );
 }
 
-/** Its troubles are told above, with those of all. */
+/** A member's health warnings are not repeated here, because the banner above shows them. */
 function Member({ member }: { readonly member: Worker }) {
   const { name, role, alive, cpus, load, enforcement, llc, lag } = member;
   const facts = [

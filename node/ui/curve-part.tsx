@@ -1,4 +1,4 @@
-/** How much slower a function is with less cache: believed, measured, and what was chosen by it. */
+/** A function's slowdown with less cache: the prediction, the measurements and the chosen ways. */
 
 import { useEffect, useRef } from 'preact/hooks';
 import type { Explanation, TaskDetail } from '../../client/index.ts';
@@ -18,7 +18,7 @@ export interface CurvePartProps {
 }
 
 export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
-  // A run that is over may have told something new.
+  // Reload when a run finishes, because it may have changed the prediction.
   const told = runs.value.find(
     ({ task_id, finished_at }) => task_id === task.task_id && finished_at !== null,
   );

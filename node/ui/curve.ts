@@ -1,4 +1,4 @@
-/** Draws an explained prediction: the same figure as `fsched model explain --svg`, for looking closer. */
+/** Draws a prediction as an interactive version of the chart from `fsched model explain --svg`. */
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import type { Explanation } from '../../client/index.ts';
@@ -6,10 +6,10 @@ import { quantileCurve } from '../../predictor/choose-ways.ts';
 import { measuredDots } from '../../predictor/measured-dots.ts';
 
 const HEIGHT = 280;
-/** A flat curve is drawn at the bottom of this, so that it looks flat. */
+/** The minimum top of the slowdown axis, so that a flat curve looks flat. */
 const LEAST_TOP = 1.2;
 
-/** Into an element that is empty; returns what removes it again. */
+/** Draws into an empty element. Returns a function that removes the chart. */
 export function drawCurve(place: HTMLElement, explained: Explanation): () => void {
   const { slowdown, quantiles, cache, ways, max_slowdown: allowed } = explained;
   const style = getComputedStyle(place);
@@ -95,7 +95,7 @@ const dotsOf = ({ measured, cache, input_size: inputSize, slowdown }: Explanatio
     slowdown,
   }).filter(({ ways }) => ways <= cache.ways);
 
-/** Draws in terms of the axes, on a canvas that counts the pixels of the screen. */
+/** Returns helpers that draw in axis coordinates on a canvas that uses device pixels. */
 function penOf(plot: uPlot) {
   const { ctx, bbox } = plot;
   const scale = devicePixelRatio;

@@ -1,4 +1,4 @@
-/** What happens, as it happens. */
+/** The live list of cluster events. */
 
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../client/index.ts';
@@ -10,7 +10,7 @@ import { addressOf } from './route.ts';
 import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
 
-/** What is placed at once needs no line of its own beside that of its end. */
+/** The number of events shown. Queue and start events are omitted, because the run's end has its own line. */
 const TOLD = 32;
 
 export function EventList() {
@@ -105,7 +105,7 @@ function describe(event: Event): ComponentChildren {
     case 'events-ended':
       return event.reason;
     default:
-      // Of a newer node.
+      // An event type from a newer release.
       return (event as Event).type;
   }
 }

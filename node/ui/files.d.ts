@@ -1,2 +1,2 @@
-/** What the bundler takes beside scripts. */
+/** Declares the non-script files that the bundler can import. */
 declare module '*.css';

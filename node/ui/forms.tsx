@@ -1,4 +1,4 @@
-/** What can be done from here: upload, run, measure. What comes of it is said in the API's own words. */
+/** The forms that upload, run and benchmark. They show the API's own error messages. */
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -17,9 +17,9 @@ import { go } from './route.ts';
 interface ActionProps {
   readonly title: string;
   readonly button: string;
-  /** While it goes on; null: it takes no time. */
+  /** The text to show while the action is in progress. Null for an immediate action. */
   readonly waiting: string | null;
-  /** Returns what to say. Aborted by who changes his mind. */
+  /** Performs the action and returns the message to show. The signal aborts if the user cancels. */
   readonly act: (form: FormData, signal: AbortSignal) => Promise<ComponentChildren>;
   readonly children: ComponentChildren;
 }
@@ -30,7 +30,7 @@ export function Action({ title, button, waiting, act, children }: ActionProps) {
   );
   const [isBusy, setBusy] = useState(false);
   const going = useRef<AbortController | null>(null);
-  // A measurement ends with its client.
+  // Abort the request on unmount, which also cancels a benchmark.
   useEffect(() => () => going.current?.abort(), []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
@@ -71,7 +71,7 @@ export function Action({ title, button, waiting, act, children }: ActionProps) {
 
 interface TaskFormProps {
   readonly task: TaskDetail;
-  /** That is looked at. */
+  /** The input size that is currently selected. */
   readonly size: number | null;
 }
 
@@ -134,7 +134,7 @@ export function RunForm({ task, size }: TaskFormProps) {
 
 export function BenchmarkForm({ task, size }: TaskFormProps) {
   const isHandler = task.deployment?.handler != null;
-  // The size of a handler's run may be a guess, and that of an unsized profile is no size.
+  // A handler's run may have a guessed size, and an unsized profile has no real size, so it does not count.
   const isMeasured = task.profiles.some(({ input_size, unsized }) => input_size === size && !unsized);
   const measure = async (form: FormData, signal: AbortSignal): Promise<ComponentChildren> => {
     const body: BenchmarkRequest = {
@@ -204,7 +204,7 @@ async function describeBenchmark(
 
 export function UploadForm() {
   const upload = async (form: FormData): Promise<string> => {
-    // The API takes a field that is there for one that is meant.
+    // Omit empty fields, because the API would treat them as values.
     const textOf = (name: string): string | undefined => String(form.get(name)) || undefined;
     const file = form.get('file') as File;
     const body: Upload = { file, name: textOf('name'), command: textOf('command') };

@@ -20,7 +20,7 @@ interface AliasesProps {
 
 /** Every change carries the revision that was shown, so it never overwrites a change that the user has not seen. */
 export function Aliases({ task, aliases, onChange }: AliasesProps) {
-  /** The alias in the form, as it was when the form opened. */
+  /** The alias being edited, as it was when the form opened. */
   const [edited, setEdited] = useState<Alias | 'new' | null>(null);
   const headers = headersFor(task);
   const pathOf = (alias: string) => ({ name: task.name, alias });
@@ -103,7 +103,7 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
 
 interface AliasFormProps {
   readonly task: Task;
-  /** Null for a new one. */
+  /** Null for a new alias. */
   readonly alias: Alias | null;
   readonly save: (name: string, body: AliasRequest) => Promise<void>;
 }

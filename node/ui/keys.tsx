@@ -1,4 +1,4 @@
-/** All that can be done from the keyboard alone, and the list of it. */
+/** Keyboard shortcuts and their help dialog. */
 import { useEffect, useRef } from 'preact/hooks';
 import { addressOf, go, route } from './route.ts';
 import { toggleHold } from './state.ts';
@@ -13,7 +13,7 @@ interface KeyView {
 const isTyping = ({ target }: Event): boolean =>
   target instanceof HTMLElement && target.matches('input, select, textarea, [contenteditable]');
 
-/** Listens, and returns the list, which `?` opens. */
+/** Installs the key handler and returns the help dialog, which `?` opens. */
 export function useKeys(views: readonly KeyView[]) {
   const dialog = useRef<HTMLDialogElement>(null);
   useEffect(() => {
@@ -61,7 +61,7 @@ export function useKeys(views: readonly KeyView[]) {
   );
 }
 
-/** To the next link of the list that is in view. */
+/** Moves the focus to the next or previous row link of the current list. */
 function step(by: number): void {
   const links = [...document.querySelectorAll<HTMLElement>('main [data-list] a[data-row]')];
   const at = links.indexOf(document.activeElement as HTMLElement);

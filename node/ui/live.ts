@@ -1,6 +1,6 @@
 /**
- * Keeps what is shown up to date: the stream of events says that something happened, and then it is asked what is. Only
- * what no event tells, such as the occupancy of caches, is asked for again and again, and only while somebody looks.
+ * Keeps the page up to date. Each cluster event triggers a reload of the affected data. Values without events, such as
+ * cache occupancy, are polled, but only while the page is visible.
  */
 import { batch } from '@preact/signals';
 import type { Event } from '../../client/index.ts';
@@ -25,9 +25,9 @@ import {
 const LOOK_MS = 2_000;
 const TICK_MS = 1_000;
 const PAUSE = { firstMs: 250, longestMs: 4_000 };
-/** A node says something every 15 s, if only that nothing happens. */
+/** A node sends a heartbeat every 15 s, so this much silence means a dead connection. */
 const SILENT_MS = 45_000;
-/** Of the log, to begin with. */
+/** The event stream starts this many log entries in the past. */
 const EARLIER_ENTRIES = 400;
 const MOST_EVENTS = 300;
 const MOST_RUNS = 400;
@@ -65,7 +65,7 @@ function onFailure(error: unknown): void {
   else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: wordsOf(error) };
 }
 
-/** Shows the token, null for none, and begins. @throws ApiFailure where it is refused */
+/** Signs in with the token, or without one if it is null. @throws ApiFailure if it is rejected */
 export async function enter(token: string | null): Promise<void> {
   useToken(token);
   try {
@@ -78,7 +78,7 @@ export async function enter(token: string | null): Promise<void> {
   refreshAll();
 }
 
-/** @param why where it wasn't asked for */
+/** Signs out. @param why the reason to show if the user did not request it */
 export function leave(why: string | null = null): void {
   useToken(null);
   batch(() => {
@@ -87,7 +87,7 @@ export function leave(why: string | null = null): void {
   });
 }
 
-/** Until the page is closed. */
+/** Starts the timers and the event stream, which run until the page is closed. */
 export function startLive(): void {
   setInterval(() => {
     if (!document.hidden && !isHeld.value) now.value = clusterNow();
@@ -121,7 +121,7 @@ async function follow(): Promise<never> {
           if (data !== null) hear(data);
         }
       } catch (error) {
-        // What is asked for next meets the same, and tells it.
+        // Other errors are not shown here, because the next refresh meets and reports them.
         if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') leave(error.message);
       }
       if (isSeen()) refreshAll();
@@ -160,7 +160,7 @@ async function* piecesAfter(lastId: string | null): ReturnType<typeof readEventP
 /** Newest first. */
 let heard: readonly Event[] = [];
 
-/** Else all is asked for anew once somebody looks, or goes on. */
+/** While this is false, updates are skipped. Everything is reloaded when the page is visible and unpaused again. */
 const isSeen = (): boolean => !document.hidden && !isHeld.value && Boolean(caller.value);
 
 function hear(event: Event): void {

@@ -1,11 +1,11 @@
-/** Where the API asks for a token, so does the page. */
+/** The sign-in form, which is shown if the API requires a token. */
 import { useEffect, useState } from 'preact/hooks';
 import { ApiFailure, knownToken, wordsOf } from './api.ts';
 import { enter } from './live.ts';
 import { caller, refusal } from './state.ts';
 
 const RETRY_MS = 2_000;
-/** What a node that starts is back from. */
+/** Transient errors, such as those of a node that is starting. */
 const MENDS = ['UNREACHABLE', 'UNAVAILABLE'];
 
 export function Login() {
@@ -14,7 +14,7 @@ export function Login() {
     if (caller.value === undefined) void tryAgain();
   }, []);
 
-  /** By the token of this tab, or without one, as on the node's own machine. */
+  /** Signs in with this tab's stored token, or without one, which may work on the node's own machine. */
   async function tryAgain(): Promise<void> {
     const had = knownToken() !== null;
     try {

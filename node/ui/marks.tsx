@@ -1,4 +1,4 @@
-/** Small signs that can be told apart by their shape alone, whatever somebody's eyes make of colours. */
+/** Status icons that differ in shape, so that they do not depend on colour vision. */
 import type { Run } from '../../client/index.ts';
 
 export type State = Run['state'];
@@ -14,7 +14,7 @@ export const STATE_WORDS: Readonly<Record<State, string>> = {
   lost: 'lost',
 };
 
-/** Whether a person should look at it. */
+/** Whether the state needs the user's attention. */
 export const isBad = (state: State): boolean => ['failed', 'timed_out', 'lost'].includes(state);
 
 const SHAPES: Readonly<Record<State, string>> = {

@@ -1,4 +1,4 @@
-/** What a program has written, and writes. It is text, whatever it looks like. */
+/** Shows and follows a run's output. It is always rendered as plain text. */
 
 import { useEffect, useState } from 'preact/hooks';
 import { printableLines } from '../../protocols/schema/text.ts';
@@ -6,7 +6,7 @@ import { FRAMES_TYPE, OutputReader } from '../rest/output-frames.ts';
 import { ApiFailure, fsched, wordsOf } from './api.ts';
 import { blobOf, Download } from './download.tsx';
 
-/** The end tells the most, and browsers get slow with more. */
+/** Only the end of the output is shown, because it matters most and more would slow the browser. */
 const MOST_LETTERS = 200_000;
 const RECONNECT_TRIES = 30;
 const RECONNECT_PAUSE_MS = 1000;

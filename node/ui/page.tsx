@@ -1,4 +1,4 @@
-/** What is around every view: who leads, how fresh all is, where to go, and what a person should look at. */
+/** The frame around every view: the master, the connection status, navigation and warnings. */
 
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -91,7 +91,7 @@ function skip(): void {
   document.getElementById('main')?.focus();
 }
 
-/** Who leads, and whether what is shown is what is. */
+/** Shows the master and whether the displayed data is current. */
 function Freshness() {
   const { state } = link.value;
   const { master, term } = cluster.value ?? {};

@@ -1,4 +1,4 @@
-/** Asks again when something is new: at once, and then at most every second, however often it is told. */
+/** Throttles a refresh: it runs immediately on the first request, and then at most once per second. */
 const LEAST_PAUSE_MS = 1_000;
 
 export class Refresher {

@@ -1,4 +1,4 @@
-/** Where in the page somebody is: `#/runs/ID`. So each view has an address, and the node needs to know none of them. */
+/** Hash routing, such as `#/runs/ID`. Every view has a URL, and the server needs no route for any of them. */
 import { signal } from '@preact/signals';
 
 const readRoute = (): readonly string[] =>
@@ -14,7 +14,7 @@ const readRoute = (): readonly string[] =>
       }
     });
 
-/** Empty: the first view. */
+/** The path segments. An empty list selects the first view. */
 export const route = signal(readRoute());
 addEventListener('hashchange', () => {
   route.value = readRoute();

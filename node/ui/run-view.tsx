@@ -1,4 +1,4 @@
-/** One run: what became of it, where its time went, and what it said. */
+/** The details of one run: its outcome, phases and output. */
 
 import type { RunDetail } from '../../client/index.ts';
 import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
@@ -74,7 +74,7 @@ export function RunView({ id }: { readonly id: string }) {
   );
 }
 
-/** Shorter ones are drawn, and not written. */
+/** A phase with a smaller share of the total is drawn without a label. */
 const LABEL_SHARE = 0.09;
 
 function Phases({ run }: { readonly run: RunDetail }) {

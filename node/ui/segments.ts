@@ -1,4 +1,4 @@
-/** A last-level cache as a row of segments: neighbouring ways of one owner. Pure. */
+/** Groups the ways of a last-level cache into segments of adjacent ways with one owner. Pure. */
 import type { Domain } from '../../client/index.ts';
 import { hasWay, type WayOwner, wayOwners } from '../present/way-owners.ts';
 
@@ -7,7 +7,7 @@ export interface Segment {
   /** The first way. */
   readonly from: number;
   readonly ways: number;
-  /** How much of it its runs fill, from 0 to 1; null where nothing is counted. */
+  /** The occupancy of the segment, from 0 to 1. Null if it is not measured. */
   readonly filled: number | null;
 }
 
@@ -16,7 +16,7 @@ type Drawn = Pick<Domain, 'ways' | 'way_bytes' | 'masks' | 'runs'>;
 const isSame = (one: WayOwner, other: WayOwner): boolean =>
   one.kind === 'run' && other.kind === 'run' ? one.runId === other.runId : one.kind === other.kind;
 
-/** Way 0 first. */
+/** Returns the segments starting with way 0. */
 export function segmentsOf(domain: Drawn): readonly Segment[] {
   const segments: { owner: WayOwner; from: number; ways: number }[] = [];
   for (const [way, owner] of wayOwners(domain).entries()) {
@@ -27,7 +27,7 @@ export function segmentsOf(domain: Drawn): readonly Segment[] {
   return segments.map((segment) => ({ ...segment, filled: filledOf(segment, domain) }));
 }
 
-/** Ways that runs have, of all that they could have: neither the reserve nor those of other programs. */
+/** Counts the allocated ways and the allocatable ways, which exclude the reserve and other programs' ways. */
 export function lendable(domains: readonly Pick<Domain, 'ways' | 'masks' | 'runs'>[]): {
   readonly lent: number;
   readonly inAll: number;
@@ -47,11 +47,11 @@ function filledOf(
       : runs.filter(({ hold }) => hold === 'pool' && owner.kind === 'pool');
   const counted = those.flatMap(({ occupancy_bytes: bytes }) => (bytes === null ? [] : [bytes]));
   if (counted.length === 0) return null;
-  // Old lines stay where they are, so a run may fill more than its ways.
+  // Cache lines stay in place when a mask changes, so the occupancy can exceed the allocated ways.
   return Math.min(1, counted.reduce((sum, bytes) => sum + bytes, 0) / (ways * way_bytes));
 }
 
-/** Of ways that devices fill too, first and number; null without. */
+/** The range of ways that I/O devices also fill, or null if there are none. */
 export function ioWays({
   ways,
   masks,

@@ -1,11 +1,11 @@
-/** All that is shown, as signals: whoever reads one is drawn anew when it changes. */
+/** The page's state, as signals. A component that reads one is rendered again when it changes. */
 import { computed, signal } from '@preact/signals';
 import type { Caller, Cluster, Event, Run, Task, Tenant } from '../../client/index.ts';
 
-/** Who asks; null: a token is needed first. Undefined: not known yet. */
+/** The signed-in caller. Null if a token is needed, and undefined until that is known. */
 export const caller = signal<Caller | null | undefined>(undefined);
 
-/** Why a token holds no more, in the API's words. */
+/** The API's message about why the token was rejected. */
 export const refusal = signal<string | null>(null);
 
 export const cluster = signal<Cluster | null>(null);
@@ -17,21 +17,21 @@ export const tenants = signal<readonly Tenant[]>([]);
 /** Newest first. */
 export const events = signal<readonly Event[]>([]);
 
-/** `old`: there is no master, and this node tells what it knows. `lost`: it doesn't answer. */
+/** `old`: there is no master, and the node serves its local state. `lost`: the node does not respond. */
 export type Link =
   | { readonly state: 'connecting' | 'live' }
   | { readonly state: 'old'; readonly ageSeconds: number }
   | { readonly state: 'lost'; readonly message: string };
 export const link = signal<Link>({ state: 'connecting' });
 
-/** By the clock of the cluster, in milliseconds since the epoch; stands still while the page is held. */
+/** The cluster's time in milliseconds since the epoch. It stops while the page is paused. */
 export const now = signal(Date.now());
 export const isHeld = signal(false);
 export function toggleHold(): void {
   isHeld.value = !isHeld.value;
 }
 
-/** A run that is pointed at, wherever it is drawn. */
+/** The run under the pointer, which is highlighted wherever it is drawn. */
 export const pointedRun = signal<string | null>(null);
 
 const SCOPES = ['read', 'submit', 'operate', 'admin'];
@@ -40,16 +40,16 @@ const may = (scope: string) =>
 export const maySubmit = may('submit');
 /** May change what belongs to its tenant, such as aliases. */
 export const mayManage = may('operate');
-/** Who is of a tenant touches no node. */
+/** A caller that is restricted to a tenant cannot operate nodes. */
 export const mayOperate = computed(() => mayManage.value && caller.value?.tenant == null);
 
 const names = computed(
   () => new Map((cluster.value?.members ?? []).map((member) => [member.id as string, member.name as string])),
 );
-/** One that nobody knows any more is told by the end of its id. */
+/** A node that is no longer a member is shown by the end of its id. */
 export const nodeName = (id: string): string => names.value.get(id) ?? `…${id.slice(-6)}`;
 
-/** Of runs that are drawn, by id. */
+/** The loaded runs by id. */
 export const runsById = computed(() => new Map(runs.value.map((run) => [run.run_id as string, run])));
 
 const namesByRun = computed(
@@ -58,7 +58,10 @@ const namesByRun = computed(
       events.value.flatMap((event) => ('run_id' in event ? [[event.run_id, event.function_name]] : [])),
     ),
 );
-/** Its function. Caches and events tell of a run before the list of runs does; of other tenants only caches do. */
+/**
+ * The name of a run's function. Events mention a run before the run list does, and another tenant's run appears only
+ * in the cache drawings.
+ */
 export const runName = (id: string): string =>
   runsById.value.get(id)?.function_name ??
   namesByRun.value.get(id) ??

@@ -1,4 +1,4 @@
-/** Who waits, and who has how much of what all share. */
+/** The queue and the resource usage of each tenant. */
 
 import type { Tenant } from '../../client/index.ts';
 import { formatAge, plural } from '../lib/format.ts';

@@ -1,4 +1,4 @@
-/** Dark or light: as the system has it until somebody says otherwise. */
+/** The dark or light theme. It follows the system until the user chooses one. */
 import { signal } from '@preact/signals';
 
 const KEY = 'fsched-theme';
@@ -14,7 +14,7 @@ function remembered(): string | null {
 
 const isDark = (said: string | null): boolean => (said === null ? wantsDark.matches : said === 'dark');
 
-/** Changes with every change of colours, for who paints by itself. */
+/** Components that paint on a canvas depend on this signal to redraw when the theme changes. */
 export const dark = signal(isDark(remembered()));
 wantsDark.addEventListener('change', () => {
   dark.value = isDark(remembered());
@@ -28,7 +28,7 @@ export function toggleTheme(): void {
   try {
     localStorage.setItem(KEY, dark.value ? 'dark' : 'light');
   } catch {
-    // A browser that stores nothing: it holds until the page is loaded again.
+    // Without storage, the choice lasts until the page is reloaded.
   }
 }
 

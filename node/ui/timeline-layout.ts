@@ -1,6 +1,6 @@
 /**
- * Runs over time, each as a rectangle: its width is how long it had its place, its height its ways. So an area is what it
- * cost, and a lane shows how much of a cache was lent at any time. Pure.
+ * Lays out runs on a timeline. A run's width is its duration and its height is its ways, so its area is its cost, and
+ * each lane shows the allocation of one cache over time. Pure.
  */
 import type { Run } from '../../client/index.ts';
 
@@ -11,17 +11,17 @@ export type DrawnRun = Pick<
 
 export interface Bar<R> {
   readonly run: R;
-  /** In milliseconds since the epoch, cut to what is shown. */
+  /** Milliseconds since the epoch, clipped to the visible window. */
   readonly fromMs: number;
   readonly toMs: number;
-  /** Lowest way of the lane that it takes up; not the one that it had in the cache. */
+  /** The bar's vertical position in the lane, in ways. It is unrelated to the run's cache mask. */
   readonly level: number;
 }
 
 export interface Lane<R> {
   /** `NODE/DOMAIN`. */
   readonly key: string;
-  /** At least the ways of the domain. */
+  /** The height in ways, which is at least the domain's number of ways. */
   readonly height: number;
   readonly bars: readonly Bar<R>[];
 }
@@ -33,7 +33,7 @@ interface Window {
 
 export const laneKey = (node: string, domain: number): string => `${node}/${domain}`;
 
-/** @param domains ways by key: the lanes, in their order */
+/** @param domains the number of ways of each lane, by key and in display order */
 export function layOut<R extends DrawnRun>(
   runs: readonly R[],
   domains: ReadonlyMap<string, number>,
@@ -45,7 +45,7 @@ export function layOut<R extends DrawnRun>(
     .toSorted((a, b) => a.fromMs - b.fromMs || (a.run.run_id < b.run.run_id ? -1 : 1));
   for (const { key, run, fromMs, toMs } of placed) {
     const lane = lanes.get(key);
-    // All are laid out, also those that are not shown any more, so that the others stay where they are.
+    // Runs outside the window are laid out too, so that the visible ones do not move.
     lane?.bars.push({ run, fromMs, toMs, level: lowestFree(lane.bars, { fromMs, ways: run.ways }) });
   }
   return [...lanes].map(([key, { ways, bars }]) => {
@@ -59,7 +59,7 @@ export function layOut<R extends DrawnRun>(
   });
 }
 
-/** How much of a cache was lent in all that time, from 0 to 1. */
+/** The average share of a cache that was allocated during the window, from 0 to 1. */
 export function lentShare<R extends DrawnRun>(
   bars: readonly Bar<R>[],
   ways: number,
@@ -69,7 +69,7 @@ export function lentShare<R extends DrawnRun>(
   return Math.min(1, lent / (ways * (toMs - fromMs)));
 }
 
-/** Empty for a run that has, or had, no place. */
+/** Empty for a run that is not assigned to a node and domain. */
 function placeOf<R extends DrawnRun>(
   run: R,
   nowMs: number,
@@ -81,7 +81,7 @@ function placeOf<R extends DrawnRun>(
   return [{ key: laneKey(node, domain), run, fromMs, toMs }];
 }
 
-/** The lowest level with room for so many ways among the bars that began before and aren't over. */
+/** The lowest level at which `ways` ways fit between the bars that are still active at `fromMs`. */
 function lowestFree<R extends DrawnRun>(
   bars: readonly Bar<R>[],
   { fromMs, ways }: { readonly fromMs: number; readonly ways: number },
@@ -97,7 +97,7 @@ function lowestFree<R extends DrawnRun>(
 
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600].map((seconds) => seconds * 1000);
 
-/** Whole moments to write at the axis, at most so many. */
+/** Round times for the axis labels, up to the given number. */
 export function ticksOf({ fromMs, toMs }: Window, most: number): readonly number[] {
   const step = STEPS_MS.find((each) => (toMs - fromMs) / each <= most) ?? (toMs - fromMs) / most;
   const first = Math.ceil(fromMs / step) * step;

@@ -1,4 +1,4 @@
-/** Who had which part of which cache, and for how long. */
+/** The timeline of cache allocations. */
 
 import { useState } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
@@ -22,9 +22,9 @@ const MOST_TICKS = 5;
 const LAST_TICK = 0.85;
 /** Runs that share ways can stack higher than the cache. Their lane is then scaled down. */
 const MAX_LANE_PIXELS = 120;
-/** Of one way, in pixels: less where there are many lanes. */
+/** The height of one way in pixels. It shrinks as the number of lanes grows. */
 const wayHeight = (lanes: number): number => (lanes <= 4 ? 5 : lanes <= 12 ? 3 : 2);
-/** A label needs so many ways' height, and so much of the width. */
+/** The minimum height and share of the width at which a bar gets a label. */
 const LABEL = { pixels: 15, share: 0.045 };
 
 export interface TimelineProps {
@@ -159,7 +159,7 @@ const sentenceOf = (run: Run): string => {
     .join(' · ');
 };
 
-/** What is pointed at, in words; else how to read the picture. */
+/** Describes the run under the pointer, or else explains the chart. */
 function Pointed() {
   const run = runsById.value.get(pointedRun.value ?? '');
   if (run === undefined)

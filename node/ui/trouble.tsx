@@ -1,4 +1,4 @@
-/** Above every view: what is wrong, in the words of the cluster, which say what to do. */
+/** The banner above every view, with connection problems and the cluster's health warnings. */
 import { formatAge } from '../lib/format.ts';
 import { cluster, link } from './state.ts';
 
@@ -61,7 +61,7 @@ function Reasons({ reasons }: { readonly reasons: readonly string[] }) {
   );
 }
 
-/** Nodes mostly serve REST on the same port. */
+/** This page's URL on another node, assuming that it serves REST on the same port. */
 function elsewhere(host: string): string {
   const url = new URL(location.href);
   url.hostname = host.includes(':') ? `[${host}]` : host;

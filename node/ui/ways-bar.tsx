@@ -1,4 +1,4 @@
-/** A last-level cache as a row of cells, one a way; what runs fill of theirs stands in it like water. */
+/** Draws a last-level cache as a row with one cell per way. A fill level shows each run's occupancy. */
 
 import type { Domain } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
@@ -17,7 +17,7 @@ const MEANINGS = [
   ['free', 'free'],
 ] as const;
 
-/** Of what is there to see. */
+/** The legend, limited to the kinds of ways that are present. */
 export function WaysLegend({ domains }: { readonly domains: readonly Domain[] }) {
   const segments = domains.flatMap(segmentsOf);
   const seen = new Set(segments.map(kindOf));

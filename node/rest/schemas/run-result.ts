@@ -44,7 +44,7 @@ const Bytes = (stream: string) =>
     }),
   );
 
-/** The seed's fields first, under its names (`cos`: class of service, our ways); then what we add. */
+/** The original API's fields come first, under their original names (`cos`, class of service, is the ways). */
 export const Result = named('Result', {
   id: Type.String({ description: 'Id of the run.' }),
   cos: Type.Integer({ description: 'Last-level cache ways allocated to the run; the same as `ways`.' }),
@@ -213,7 +213,7 @@ export function presentResult(view: RunView): ResultJson {
 const NOTHING = new Uint8Array();
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** @param isCut in the middle of a letter it is text still */
+/** @param isCut whether the output was truncated, in which case it may end inside a character */
 function bytesUnlessText(bytes: Uint8Array, isCut: boolean): string | null {
   try {
     new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isCut });
@@ -223,7 +223,7 @@ function bytesUnlessText(bytes: Uint8Array, isCut: boolean): string | null {
   }
 }
 
-/** Never after the run's own end, whatever its node said that the program took. */
+/** When the program ended. It is capped at the run's finish time, whatever duration the node reported. */
 const endedAtMs = ({ result, finishedAtMs }: Run): number | null =>
   result === null || result.pid === null || finishedAtMs === null
     ? null
