@@ -1,4 +1,4 @@
-/** How long to wait before the next try ("Exponential Backoff and Jitter", AWS Architecture Blog, 2015). */
+/** Retry delays ("Exponential Backoff and Jitter", AWS Architecture Blog, 2015). */
 import type { Random } from './ports.ts';
 
 export interface BackOffRange {
@@ -6,12 +6,12 @@ export interface BackOffRange {
   readonly longestMs: number;
 }
 
-/** Milliseconds after `failures` earlier ones in a row: the first delay, doubled with each, up to the longest. */
+/** The delay in milliseconds after `failures` earlier failures in a row. It doubles each time, up to `longestMs`. */
 export function backOff({ firstMs, longestMs }: BackOffRange, failures: number): number {
   return Math.min(longestMs, firstMs * 2 ** failures);
 }
 
-/** Between half and the whole of a delay, so that many nodes don't come back to one at the same moment. */
+/** Adds jitter: returns between half and all of the delay, so that many nodes do not retry at the same moment. */
 export function spread(delayMs: number, random: Random): number {
   return delayMs * (0.5 + random.next() / 2);
 }

@@ -31,7 +31,7 @@ export class CallQueue<Entry extends QueuedCall> {
     return true;
   }
 
-  /** Returns a call that was taken to its place by arrival. It was admitted before, so no limit applies. */
+  /** Reinserts a call in arrival order. It was admitted before, so no limit applies. */
   putBack(entry: Entry): void {
     const next = this.#entries.findIndex(({ sinceMs }) => sinceMs >= entry.sinceMs);
     this.#entries.splice(next < 0 ? this.#entries.length : next, 0, entry);

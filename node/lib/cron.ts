@@ -1,17 +1,17 @@
-/** Cron expressions as moments. */
+/** Evaluates cron and rate expressions. */
 import { Cron } from 'croner';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Schedule } from '../../protocols/schema/schedule.ts';
 
-/** The moments of an expression in its time zone, milliseconds since the Unix epoch. */
+/** The times at which an expression fires in its time zone, in milliseconds since the Unix epoch. */
 export interface CronExpression {
-  /** The first after `atMs`; null: there is none any more. */
+  /** The first time after `atMs`, or null if there is none. */
   after(atMs: number): number | null;
-  /** The last until `atMs`. */
+  /** The last time at or before `atMs`, or null if there is none. */
   until(atMs: number): number | null;
 }
 
-/** Five fields or a nickname: with dates and seconds croner would take more than is promised. */
+/** Five fields, or a nickname such as @daily. Croner would also accept dates and seconds, which are not supported. */
 const EXPRESSION = /^(@[a-z]+|\S+( +\S+){4})$/i;
 
 const RATE = /^rate\(([1-9]\d{0,5}) (minute|hour|day)s?\)$/;
@@ -32,7 +32,7 @@ function readRate(expression: string): Outcome<CronExpression, string> {
   return succeed({ until, after: (atMs) => until(atMs) + periodMs });
 }
 
-/** The error is a clause that says what is wrong and what to write. */
+/** Parses an expression. A failure says what is wrong and what to write instead. */
 export function readTimetable({
   cron,
   timezone,
@@ -47,7 +47,7 @@ export function readTimetable({
     const times = new Cron(cron, { timezone, mode: '5-part', fixedTimeRule: 'no-wildcard' });
     return succeed({
       after: (atMs) => times.nextRun(new Date(atMs))?.getTime() ?? null,
-      // The moment that is given doesn't count.
+      // `previousRuns` excludes the given time, so add a millisecond.
       until: (atMs) => times.previousRuns(1, new Date(atMs + 1))[0]?.getTime() ?? null,
     });
   } catch (error) {

@@ -1,6 +1,6 @@
-/** Quantities in words for people. */
+/** Formats quantities for display. */
 
-/** `1.5 MiB`; whole numbers without a fraction. */
+/** Formats as in `1.5 MiB`, omitting the fraction of a whole number. */
 export function formatBytes(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let value = bytes;
@@ -33,7 +33,7 @@ export function formatAge(ms: number): string {
 
 export const plural = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`;
 
-/** `2025-01-31 12:00`, in the time of this machine. */
+/** Formats as in `2025-01-31 12:00`, in the local time zone. */
 export function formatMoment(rfc3339: string): string {
   const date = new Date(rfc3339);
   const two = (value: number) => String(value).padStart(2, '0');

@@ -1,6 +1,6 @@
-/** Items in their order, the first at hand: adding one and taking one out, wherever it stands, takes log n steps. */
+/** A binary min-heap. Adding an item and removing any item take O(log n). */
 export interface Heaped {
-  /** Where it stands, for the heap alone; -1: in none. */
+  /** The item's index, which only the heap may change. -1 if it is in no heap. */
   place: number;
 }
 

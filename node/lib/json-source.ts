@@ -1,16 +1,16 @@
 /**
- * Parts of JSON as they were written. What `JSON.parse` makes of a text can't be written back the same: large numbers lose
- * digits, 1.0 becomes 1, and of keys that are given twice one is left. All texts here are valid: `JSON.parse` took them.
- * Nothing calls itself, so nesting costs no stack, and each sign is looked at once a call.
+ * Extracts parts of a JSON text verbatim. Parsing and serializing again would change them: large numbers lose digits,
+ * 1.0 becomes 1, and duplicate keys are dropped. All inputs must already have passed `JSON.parse`. Nothing is
+ * recursive, so deep nesting is safe, and each call reads each character once.
  */
 
-/** The value of the member `key` of an object, the last where there are several, as `JSON.parse` has it; null: there is none. */
+/** Returns the source of an object's member, or null. For duplicate keys the last wins, as in `JSON.parse`. */
 export function memberSource(object: string, key: string): string | null {
   const span = memberSpan(object, key);
   return span && object.slice(...span);
 }
 
-/** Where that value starts and ends. */
+/** Returns the start and end offsets of a member's value. */
 export const memberSpan = (object: string, key: string): [number, number] | null =>
   memberSpans(object, [key]).get(key) ?? null;
 
@@ -44,7 +44,7 @@ export function elementSources(array: string): readonly string[] {
   return found;
 }
 
-/** It may be written with escapes. */
+/** Decodes a key, which may contain escapes. */
 const nameOf = (written: string): string =>
   written.includes('\\') ? JSON.parse(written) : written.slice(1, -1);
 
@@ -56,7 +56,7 @@ function skipSpace(text: string, from: number): number {
 
 const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);
 
-/** Only for signs before which nothing but space can stand. */
+/** Skips white space, after which the expected character must follow. */
 function skipTo(text: string, from: number, sign: string): number {
   const at = skipSpace(text, from);
   if (text[at] !== sign) throw new Error(`no ${sign} at ${at}: this is not the JSON that was checked`);
@@ -71,7 +71,7 @@ function endOfString(text: string, from: number): number {
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-/** `[` and `{`, `]` and `}` differ by this bit, which tells nothing here. */
+/** The bit by which `[` differs from `{`, and `]` from `}`. Setting it treats both kinds of bracket alike. */
 const CURLY = 0x20;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
@@ -90,7 +90,7 @@ function endOfValue(text: string, from: number): number {
   return at;
 }
 
-/** Of a number, true, false or null. */
+/** Finds the end of a number, true, false or null. */
 function endOfWord(text: string, from: number): number {
   let at = from;
   while (at < text.length && !isSpace(text.charCodeAt(at)) && !',]}'.includes(text[at] as string)) at++;

@@ -1,15 +1,15 @@
-/** Work that is done one piece after the other, in the order of asking, whether the piece before succeeded or not. */
+/** Runs asynchronous tasks one at a time, in FIFO order. A failed task does not affect the next. */
 export class Mutex {
   #last: Promise<unknown> = Promise.resolve();
 
-  /** Not reentrant: `work` must not wait for a turn of the same. */
+  /** Not reentrant: `work` must not wait for the same mutex. */
   take<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work);
     this.#last = turn.catch(() => undefined);
     return turn;
   }
 
-  /** Resolves when all that was asked for until now is done. */
+  /** Resolves when all tasks queued so far have finished. */
   async done(): Promise<void> {
     await this.#last;
   }

@@ -1,4 +1,4 @@
-/** What `read` gives, or null when it throws, as for a file that has gone or may not be read. */
+/** Returns the result of `read`, or null if it throws, for example because a file is missing or unreadable. */
 export function orNull<T>(read: () => T): T | null {
   try {
     return read();

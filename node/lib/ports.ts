@@ -1,21 +1,22 @@
 /**
- * The world outside, as ports: everything that a core needs but may not reach for itself.
- * The real adapters stand in `adapters.ts`; tests and the simulator bring their own.
+ * Interfaces to the outside world, which pure cores receive as dependencies. The real implementations are in
+ * `os/adapters.ts`. Tests and the simulator supply their own.
  */
 
-/** Stops what it was returned for; calling it twice is harmless. */
+/** Cancels a timer or subscription. Calling it twice is harmless. */
 export type Cancel = () => void;
 
 export interface Clock {
   /**
-   * Wall-clock time, milliseconds since the Unix epoch. Recorded, shown, and the bound of terms; never used to measure.
+   * Wall-clock time in milliseconds since the Unix epoch, for records, display and the bound on Raft terms. Never use
+   * it to measure a duration.
    */
   nowMs(): number;
   /** Monotonic milliseconds since an arbitrary start, for measuring and for deadlines. */
   monotonicMs(): number;
   /** Calls `task` once after `delayMs` milliseconds. */
   after(delayMs: number, task: () => void): Cancel;
-  /** Calls `task` at the end of this turn of the event loop, after all that is ready now. */
+  /** Calls `task` at the end of this turn of the event loop, after all pending I/O callbacks. */
   soon(task: () => void): void;
   /** Calls `task` every `periodMs` milliseconds until cancelled. */
   every(periodMs: number, task: () => void): Cancel;
@@ -24,11 +25,11 @@ export interface Clock {
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
-  /** A new identifier that nobody else has: 128 random bits as lower-case hexadecimal. */
+  /** Returns a unique id: 128 random bits in lower-case hexadecimal. */
   id(): string;
 }
 
-/** The subset of a pino logger that the rooms use: the object holds the fields, the message names the event. */
+/** The subset of a pino logger that modules use. The object holds the fields, and the message names the event. */
 export interface Logger {
   error(fields: object, message: string): void;
   warn(fields: object, message: string): void;

@@ -1,6 +1,8 @@
 import type { Cancel } from './ports.ts';
 
-/** Tells that something has changed to whoever wants to know; what it was, they look up. Made before all who use it. */
+/**
+ * A change notification without a payload. It is created before its users, so they can be constructed in any order.
+ */
 export class Signal {
   readonly #listeners = new Set<() => void>();
 

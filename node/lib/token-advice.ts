@@ -1,4 +1,4 @@
-/** What a person is told whose join token doesn't hold any more, wherever that is found out. */
+/** The messages for a join token that is no longer valid, shared by every place that detects this. */
 import type { ProofRefusal } from '../../protocols/schema/messages.ts';
 
 const ANOTHER = 'create a new one on a member with: fsched token create --join';

@@ -1,4 +1,4 @@
 import manifest from '../../package.json' with { type: 'json' };
 
-/** Of this program; gossiped with each node's capacity. */
+/** The version of this program, which each node gossips with its capacity. */
 export const VERSION: string = manifest.version;

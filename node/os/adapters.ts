@@ -1,4 +1,4 @@
-/** The real clock, randomness and silence; the only place in `node/` that reads the machine's. */
+/** The system's clock and random source. Other code in `node/` gets them through the interfaces in `lib/ports.ts`. */
 import { randomFillSync } from 'node:crypto';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Clock, Random } from '../lib/ports.ts';
@@ -17,7 +17,7 @@ export const systemClock: Clock = {
   },
 };
 
-/** Tells how long the event loop of this process was held up at most since it was last asked, ms. */
+/** Returns a function that reports the longest event loop delay since its previous call, in milliseconds. */
 export function watchLag(): () => number {
   const delays = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS });
   delays.enable();
@@ -27,10 +27,10 @@ export function watchLag(): () => number {
     return Math.max(0, lagMs);
   };
 }
-/** Its timer fires so often, and counts from one time to the next. */
+/** The sampling interval. Each sample includes it, so it is subtracted. */
 const LAG_RESOLUTION_MS = 20;
 
-/** Asked for once for so many ids: that costs more than all else of one. */
+/** Random bytes are fetched for this many ids at once, because the fetch is the main cost of an id. */
 const IDS = 256;
 const ID_BYTES = 16;
 const entropy = Buffer.alloc(IDS * ID_BYTES);

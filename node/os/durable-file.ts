@@ -1,12 +1,12 @@
-/** Files that a crash at any moment leaves either whole under their name, or not there at all. */
+/** Atomic, durable file writes: a crash never leaves a partly written file under its final name. */
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Replaces the file. Only its owner may read it, and enter the directories that are made for it. */
+/** Replaces the file. The file and any directories created for it are accessible only to their owner. */
 export async function writeDurably(path: string, content: string | Uint8Array): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.new`;
-  // One that a crash left may have another mode.
+  // A temporary file left by a crash may have a different mode.
   await rm(draft, { force: true });
   const file = await open(draft, 'wx', 0o600);
   try {
@@ -18,13 +18,13 @@ export async function writeDurably(path: string, content: string | Uint8Array): 
   await renameDurably(draft, path);
 }
 
-/** Gives a file that is synced already its name. */
+/** Renames a file whose content is already synced, and syncs the directory. */
 export async function renameDurably(from: string, to: string): Promise<void> {
   await rename(from, to);
   await syncDirectory(dirname(to));
 }
 
-/** After it the names in it last. */
+/** Makes changes to the directory's entries durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {

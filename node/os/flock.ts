@@ -1,9 +1,9 @@
 /**
- * Exclusive flock(2) on a directory, which Node doesn't have: a shell that lives as long as we need it takes the lock
- * through util-linux `flock` and keeps the descriptor.
+ * An exclusive flock(2) on a directory. Node has no flock, so a helper shell takes the lock with util-linux `flock`
+ * and keeps the descriptor open.
  *
- * The directory is only open while the lock is held or asked for: otherwise it couldn't be unmounted. When this
- * process ends, however it ends, the shell reads the end of its input, and ends, and the lock with it.
+ * The directory is open only while the lock is held or awaited, so that it can be unmounted at other times. However
+ * this process exits, the shell sees the end of its input and exits too, which releases the lock.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface, type Interface } from 'node:readline';
@@ -12,7 +12,7 @@ import { startProcess } from './start-process.ts';
 
 export type FlockErrorCode = 'FLOCK_MISSING' | 'FLOCK_TIMEOUT' | 'FLOCK_FAILED' | 'FLOCK_LOST';
 
-/** Messages say what to do. */
+/** The message includes the remedy. */
 export class FlockError extends Error {
   override readonly name = 'FlockError';
   readonly code: FlockErrorCode;
@@ -27,14 +27,14 @@ export interface FlockOptions {
   readonly directory: string;
   /** How long to wait for other programs. @default 10000 */
   readonly timeoutMs?: number;
-  /** Where `sh` and `flock` are looked for. @default where a system has them */
+  /** The search path for `sh` and `flock`. @default the usual system directories */
   readonly searchPath?: string;
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const ENDED = 'failed its helper has ended';
 
-/** Each request is one line, each answer too. `command` keeps a failed redirection from ending the shell. */
+/** Each request and each response is one line. `command` keeps a failed redirection from ending the shell. */
 const SCRIPT = `
 command -v flock >/dev/null || { echo missing; exit; }
 echo ready
@@ -68,7 +68,7 @@ export class DirectoryFlock implements AsyncDisposable {
     throw new FlockError('FLOCK_FAILED', `${directory} can't be locked: ${answer.replace(/^failed /, '')}`);
   }
 
-  /** @throws FlockError when the lock was lost before */
+  /** @throws FlockError if the lock was lost while it was held */
   async release(): Promise<void> {
     if ((await this.#helper?.ask('unlock')) === 'unlocked') return;
     const message = `the helper that held the lock of ${this.#options.directory} has ended`;
@@ -82,7 +82,7 @@ export class DirectoryFlock implements AsyncDisposable {
   }
 }
 
-/** The shell. It answers one request after the other. */
+/** The helper shell, which handles requests in order. */
 class Helper {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #lines: Interface;
@@ -109,7 +109,7 @@ class Helper {
 
   static async start({ directory, timeoutMs, searchPath }: Required<FlockOptions>): Promise<Helper> {
     const seconds = String(timeoutMs / 1000);
-    // In a session of its own: a Ctrl-C at our terminal must not end it before we are done.
+    // Use a new session, so that Ctrl-C in the terminal does not release the lock before we are done.
     const options = { cwd: '/', env: { PATH: searchPath, LC_ALL: 'C' }, detached: true };
     const started = await startProcess(() => spawn('sh', ['-c', SCRIPT, 'sh', directory, seconds], options));
     const helper = started.ok ? new Helper(started.value) : null;
@@ -130,14 +130,14 @@ class Helper {
     return answer;
   }
 
-  /** Ends also a flock that waits: it has the group of processes to itself. */
+  /** Signals the helper's process group, which also ends a waiting `flock`. */
   async stop(): Promise<void> {
     if (!this.hasEnded && this.#child.pid !== undefined) {
       this.#child.stdin.end();
       try {
         process.kill(-this.#child.pid, 'SIGTERM');
       } catch {
-        // It has ended between the two lines.
+        // It exited just before the signal.
       }
     }
     await this.#ended;

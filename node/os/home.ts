@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
 import { orNull } from '../lib/or-null.ts';
 
-/** A user id without an account, as containers often have, has no home unless HOME is set. It gets the root. */
+/** Falls back to `/` for a uid without an account and without HOME, which is common in containers. */
 export const homeDirectory = (): string => orNull(homedir) || '/';

@@ -1,7 +1,7 @@
-/** Texts of new tokens. */
+/** Generates tokens. */
 import type { Random } from '../lib/ports.ts';
 
-/** By them people, and programs that look for leaked secrets, know what they have found. */
+/** The prefix lets people and secret scanners recognize a token and its kind. */
 const PREFIXES = { api: 'fsa_', join: 'fsj_' } as const;
 export type TokenKind = keyof typeof PREFIXES;
 

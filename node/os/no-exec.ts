@@ -1,4 +1,4 @@
-/** Places where nothing can be started, because they are mounted so. */
+/** Detects whether a path is on a file system that is mounted noexec. */
 import { readFile } from 'node:fs/promises';
 
 export const liesNoExec = async (path: string): Promise<boolean> =>
@@ -13,7 +13,7 @@ export function isNoExec(path: string, mounts: string): boolean {
       String.fromCharCode(Number.parseInt(code, 8)),
     );
     const holds = point === '/' || path === point || path.startsWith(`${point}/`);
-    // Of those at one place the last lies on top.
+    // Of several mounts at the same point, the last one is visible.
     if (point !== '' && holds && point.length >= deepest.point.length) deepest = { point, options };
   }
   return deepest.options.split(',').includes('noexec');

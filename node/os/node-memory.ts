@@ -1,4 +1,4 @@
-/** The memory that this node may still use: the least that the machine and every enclosing cgroup have left. */
+/** The memory that this node can still use: the minimum over the machine and all enclosing cgroups. */
 import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';

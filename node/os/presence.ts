@@ -10,7 +10,7 @@ import { basename, dirname } from 'node:path';
 
 const MAX_ADDRESS_BYTES = 100;
 
-/** Node silently truncates a long socket path, so that one goes through a descriptor of its directory. */
+/** Node silently truncates a long socket path, so a long path is shortened through a descriptor of its directory. */
 export function socketAddressOf(path: string): { readonly path: string } & Disposable {
   if (Buffer.byteLength(path) <= MAX_ADDRESS_BYTES) return { path, [Symbol.dispose]: () => undefined };
   const fd = openSync(dirname(path), 'r');
@@ -23,7 +23,7 @@ export async function announcePresence(path: string): Promise<() => void> {
   const address = opening.use(socketAddressOf(path));
   const server = createServer((socket) => socket.destroy()).unref();
   await once(server.listen(address.path), 'listening');
-  // A failed accept changes nothing: the other side has its answer already.
+  // A failed accept is harmless, because the peer's connect has already succeeded.
   server.on('error', () => undefined);
   opening.defer(() => void server.close());
   const opened = opening.move();

@@ -1,4 +1,4 @@
-/** What procfs says of the processes of this machine (proc_pid_stat(5), proc_pid_environ(5), proc_pid_status(5)). */
+/** Reads process information from procfs (proc_pid_stat(5), proc_pid_environ(5), proc_pid_status(5)). */
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { orNull } from '../lib/or-null.ts';
@@ -9,24 +9,24 @@ export interface ProcessEntry {
   readonly parent: number;
   readonly group: number;
   readonly session: number;
-  /** Clock ticks since boot; with the pid it names a process for ever. */
+  /** The start time in clock ticks since boot. With the pid, it identifies a process even if the pid is reused. */
   readonly startTicks: number;
-  /** False for a zombie, which runs no more and only waits to be reaped. */
+  /** False for a zombie. */
   readonly alive: boolean;
 }
 
 export interface ProcessList {
   readonly entries: readonly ProcessEntry[];
-  /** Whether a process vanished while the table was read: one that it forked just before may be missing, too. */
+  /** Whether a process vanished during the scan. A child that it forked just before may then be missing too. */
   readonly torn: boolean;
 }
 
-/** Files are read synchronously, which is far cheaper than a trip through the thread pool, but so many at a time. */
+/** Synchronous reads are far cheaper than the thread pool. After this many, the scan yields to the event loop. */
 const AT_A_TIME = 64;
 
 /**
- * Every process that started at `sinceTicks` or later, but this one; null when `/proc` can't be listed (no descriptors
- * left, or no Linux).
+ * Lists every other process that started at `sinceTicks` or later. Null if `/proc` cannot be listed, because
+ * descriptors have run out or this is not Linux.
  */
 export async function listProcesses(sinceTicks: number): Promise<ProcessList | null> {
   const list = await scanProcesses();
@@ -50,7 +50,7 @@ async function readProcesses(): Promise<ProcessList | null> {
   return { entries, torn };
 }
 
-/** Threads of all processes of `uid`, as the kernel counts them for RLIMIT_NPROC; 0 where there is no `/proc`. */
+/** Counts the threads of all processes of `uid`, as the kernel does for RLIMIT_NPROC. 0 without `/proc`. */
 export async function countTasks(uid: number): Promise<number> {
   let count = 0;
   for (const [index, pid] of (listPids() ?? []).entries()) {
@@ -59,7 +59,7 @@ export async function countTasks(uid: number): Promise<number> {
       if (statSync(`/proc/${pid}`).uid !== uid) continue;
       count += Number(/^Threads:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 1);
     } catch {
-      // It has ended since.
+      // The process has exited.
     }
   }
   return count;
@@ -70,22 +70,22 @@ function listPids(): number[] | null {
   return names?.filter((name) => /^\d/.test(name)).map(Number) ?? null;
 }
 
-/** Null when there is no such process (any more). */
+/** Null if the process does not exist. */
 export function readProcess(pid: number): ProcessEntry | null {
   const text = readSmallFile(`/proc/${pid}/stat`);
   return text === null ? null : parseStat(pid, text);
 }
 
-/** Shared by all reads, which are synchronous: with hundreds of processes this is half the time of a sweep. */
+/** All reads are synchronous and share this buffer, which halves the time of a scan of hundreds of processes. */
 const STAT = Buffer.alloc(4096);
 
-/** The first 4 KiB; null when the file may not be read. */
+/** Returns the first 4 KiB of a file, or null if it cannot be read. */
 export function readSmallFile(path: string): string | null {
   const length = readInto(STAT, path);
   return length === null ? null : STAT.toString('latin1', 0, length);
 }
 
-/** Reads no more than the buffer takes; null when the file may not be read. */
+/** Fills at most the buffer and returns the length, or null if the file cannot be read. */
 function readInto(buffer: Buffer, path: string): number | null {
   let fd: number | null = null;
   try {
@@ -98,7 +98,7 @@ function readInto(buffer: Buffer, path: string): number | null {
   }
 }
 
-/** The fields after the name, which stands in parentheses and may contain anything, also parentheses. */
+/** Parses the fields after the command name, which is in parentheses and may itself contain parentheses. */
 function parseStat(pid: number, text: string): ProcessEntry | null {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   if (fields.length < 20) return null;
@@ -110,7 +110,7 @@ function parseStat(pid: number, text: string): ProcessEntry | null {
     group: number(5),
     session: number(6),
     startTicks: number(22),
-    // A process whose first thread has ended looks like a zombie while its other threads go on.
+    // A process whose main thread has exited looks like a zombie while its other threads still run.
     alive: (state !== 'Z' && state !== 'X') || number(20) > 1,
   };
 }
@@ -121,14 +121,14 @@ export function readOwner(pid: number): number | null {
 }
 
 /**
- * A program may give itself megabytes of environment. What the node gives one has 100 KiB of parameters at most, and is
- * handed on in any order.
+ * A program can give itself megabytes of environment. The environment that the node provides, in any order, fits in
+ * this buffer, because its parameters take at most 100 KiB.
  */
 const ENVIRONMENT = Buffer.alloc(256 * 1024);
 
 /**
- * The beginning of the environment that the process was started with, valid until the next call; null when it may not
- * be read. Who hides marks behind more than that could as well clear them.
+ * Returns the start of the process's initial environment, valid until the next call, or null if it cannot be read. A
+ * process that pushes the run's variables beyond the buffer could just as well remove them.
  */
 export function readEnvironment(pid: number): Buffer | null {
   const length = readInto(ENVIRONMENT, `/proc/${pid}/environ`);
@@ -136,8 +136,8 @@ export function readEnvironment(pid: number): Buffer | null {
 }
 
 /**
- * Bytes that the process and what it has waited for sent to disks, less what was deleted before it got there; 0 when it
- * may not be read (proc_pid_io(5)).
+ * Returns the bytes that the process and its reaped children wrote to disk, minus data deleted before it was flushed
+ * (proc_pid_io(5)). 0 if that cannot be read.
  */
 export function readWrittenBytes(pid: number): number {
   const length = readInto(STAT, `/proc/${pid}/io`);
@@ -150,12 +150,12 @@ export function readWorkingDirectory(pid: number): string | null {
   return orNull(() => readlinkSync(`/proc/${pid}/cwd`));
 }
 
-/** Tells one boot of the machine from another. */
+/** An id that changes with each boot. */
 export function readBootId(): string {
   return orNull(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1'))?.trim() ?? '';
 }
 
-/** What a process has in memory; 0 when it is gone. */
+/** The resident memory of a process, or 0 if it is gone. */
 export function readMemoryBytes(pid: number): number {
   const status = orNull(() => readFileSync(`/proc/${pid}/status`, 'latin1')) ?? '';
   return Number(/^VmRSS:\s*(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024;

@@ -1,8 +1,8 @@
-/** Where programs are looked for. */
+/** The search path for programs. */
 
-/** Where systems have them. */
+/** The standard system directories. */
 export const USUAL_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** An empty `PATH` means the working directory (POSIX, XBD 8.3), which nobody means. */
+/** An empty `PATH` would mean the working directory (POSIX, XBD 8.3), which is never intended. */
 export const searchPathOf = ({ PATH }: Readonly<Record<string, string | undefined>>): string =>
   PATH || USUAL_PATH;

@@ -1,16 +1,15 @@
 /**
- * Reads small files that people name: tokens, keys, certificates, configurations. Any kind of file will do, `<(command)` of a shell
- * among them, but none may hold up the program or fill its memory: a FIFO that nobody writes to is given up, and what
- * has no end is left.
+ * Reads small files that users name: tokens, keys, certificates and configuration. Any kind of file works, including a
+ * shell's `<(command)`. A timeout and a size limit protect against a FIFO without a writer and against endless files.
  */
 
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readText } from '../../protocols/input/text.ts';
 
-/** A chain of certificates is the largest of them. */
+/** Enough for a certificate chain, the largest of these files. */
 const MAX_BYTES = 256 * 1024;
-/** How long somebody who writes to a FIFO may take: a command that asks a vault, say. */
+/** How long the writer of a FIFO may take, for example a command that queries a secret store. */
 const PATIENCE_MS = 10_000;
 const LOOK_AGAIN_MS = 20;
 
@@ -21,19 +20,19 @@ export interface SmallFileOptions {
   readonly maxBytes?: number;
 }
 
-/** @throws the system's error, or an Error that says what is wrong with the file */
+/** @throws a system error, or an Error that says what is wrong with the file */
 export async function readSmallBytes(path: string, options: SmallFileOptions = {}): Promise<Buffer> {
   using reading = new Reading(path, options);
   while (!reading.step()) await delay(LOOK_AGAIN_MS);
   return reading.bytes;
 }
 
-/** The same as text. */
+/** Like `readSmallBytes`, decoded as text. */
 export async function readSmallFile(path: string, options: SmallFileOptions = {}): Promise<string> {
   return decode(path, await readSmallBytes(path, options));
 }
 
-/** The same for a program that has nothing else to do meanwhile. */
+/** Like `readSmallFile`, but it blocks the event loop. */
 export function readSmallFileSync(path: string, options: SmallFileOptions = {}): string {
   using reading = new Reading(path, options);
   const never = new Int32Array(new SharedArrayBuffer(4));
@@ -60,7 +59,7 @@ class Reading implements Disposable {
   constructor(path: string, { patienceMs = PATIENCE_MS, maxBytes = MAX_BYTES }: SmallFileOptions) {
     this.#maxBytes = maxBytes;
     this.#path = path;
-    // Else opening a FIFO would wait for a writer, in a thread that nothing can call back.
+    // Without O_NONBLOCK, opening a FIFO would wait for a writer, and that wait cannot be cancelled.
     this.#file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     this.#deadlineMs = performance.now() + patienceMs;
   }
@@ -69,12 +68,12 @@ class Reading implements Disposable {
     return Buffer.concat(this.#pieces);
   }
 
-  /** Takes what there is; whether that is all. */
+  /** Reads what is available, and returns whether the file is complete. */
   step(): boolean {
     for (;;) {
       const piece = Buffer.alloc(16 * 1024);
       const read = this.#read(piece);
-      // Nobody has opened the other end of a FIFO yet, or there is nothing in the file: told apart by waiting.
+      // An end of file before any data means an empty file, or a FIFO that has no writer yet and must be waited for.
       if (read === 0 && this.#size > 0) return true;
       if (read === null || read === 0) return this.#isLate(read);
       this.#size += read;
@@ -88,7 +87,7 @@ class Reading implements Disposable {
     closeSync(this.#file);
   }
 
-  /** Bytes read; null: there may be more later. */
+  /** Returns the number of bytes read, or null if no data is available yet. */
   #read(piece: Buffer): number | null {
     try {
       return readSync(this.#file, piece);

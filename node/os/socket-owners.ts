@@ -1,11 +1,11 @@
 /**
- * Which user of this machine is at the other end of a TCP connection over loopback, by the kernel's tables of sockets
- * (proc_pid_net(5), `/proc/net/tcp` and `tcp6`). The user is the one who made the socket; no program can say another.
+ * Finds the local user at the other end of a loopback TCP connection, from the kernel's socket tables (`/proc/net/tcp`
+ * and `tcp6`, proc_pid_net(5)). That is the user who created the socket, which a program cannot forge.
  */
 import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
 
-/** One end as Node tells it. */
+/** One end of a connection, as Node reports it. */
 export interface Endpoint {
   readonly address: string | undefined;
   readonly port: number | undefined;
@@ -14,9 +14,9 @@ export interface Endpoint {
 const TABLES = { ipv4: '/proc/net/tcp', ipv6: '/proc/net/tcp6' } as const;
 const ESTABLISHED = '01';
 const LISTENING = '0A';
-/** Some 400,000 sockets: on a machine that has more nobody is told apart, and everybody asked for a token. */
+/** Enough for about 400,000 sockets. The owners of sockets beyond that are unknown, so their clients need a token. */
 const MAX_TABLE_BYTES = 64 * 1024 ** 2;
-/** A row may be overlooked when its neighbours come and go while the table is read. */
+/** How often the table is read. One read can miss a row if other sockets open or close meanwhile. */
 const LOOKS = 2;
 
 interface OwnedSocket {
@@ -25,7 +25,7 @@ interface OwnedSocket {
 }
 
 interface Search {
-  /** As the rows begin: the other end's own address, then ours. */
+  /** The start of the row to find: the remote end's address, then ours. */
   readonly keys: { readonly ipv4: string | null; readonly ipv6: string };
   owner: OwnedSocket | null;
   readonly done: () => void;
@@ -36,14 +36,14 @@ export class SocketOwners {
   #waiting: Search[] = [];
   #looking = false;
 
-  /** @param tables for tests: where the tables lie */
+  /** The paths of the socket tables can be overridden for tests. */
   constructor(stateStore: { readonly ipv4: string; readonly ipv6: string } = TABLES) {
     this.#stateStore = stateStore;
   }
 
   /**
-   * The user id at the remote end of a connection; null: it isn't on loopback, is gone, or can't be known. However many
-   * ask, the tables are read by one at a time, for all who wait.
+   * Returns the uid at the remote end of a connection. Null if the connection is not on loopback, is gone, or has no
+   * known owner. Only one scan runs at a time, and it serves all waiting callers.
    */
   async ownerOf(local: Endpoint, remote: Endpoint): Promise<number | null> {
     return (await this.socketOf(local, remote))?.uid ?? null;
@@ -63,7 +63,7 @@ export class SocketOwners {
     return search.owner;
   }
 
-  /** Who listens on a port of this machine, at whatever address. @throws when the tables can't be read */
+  /** Returns the uids that listen on a local port, at any address. @throws if the tables cannot be read */
   async listenersOn(port: number): Promise<readonly number[]> {
     const owners: number[] = [];
     const suffix = `:${toHex(port, 4)}`;
@@ -80,7 +80,7 @@ export class SocketOwners {
   async #look(): Promise<void> {
     this.#looking = true;
     while (this.#waiting.length > 0) {
-      // Who comes from now on may have connected after the row was passed: the next reading is for them.
+      // Later callers wait for the next scan, because their connections may appear after this one has passed the row.
       const batch = this.#waiting.splice(0);
       for (let look = 0; look < LOOKS && batch.some(({ owner }) => owner === null); look++) {
         await this.#search(batch, 'ipv4').catch(() => {});
@@ -112,15 +112,15 @@ export class SocketOwners {
 }
 
 /**
- * Of a socket that no process has any more (closed while data is on its way, or waiting out its time) the kernel says
- * user 0 and inode 0: it is nobody's.
+ * The kernel reports uid 0 and inode 0 for a socket that no process holds any more (closed with unsent data, or in
+ * TIME_WAIT). Such a socket has no owner.
  */
 function ownerIn(row: string): OwnedSocket | null {
   const [, , state, , , , user, , inode = '0'] = row.split(/\s+/);
   return state === ESTABLISHED && inode !== '0' ? { uid: Number(user), inode } : null;
 }
 
-/** @param visit returns true when it has seen enough */
+/** @param visit returns true to stop reading */
 async function eachRow(path: string, visit: (row: string) => boolean): Promise<void> {
   await using file = await open(path, 'r');
   const buffer = Buffer.allocUnsafe(64 * 1024);
@@ -137,7 +137,7 @@ async function eachRow(path: string, visit: (row: string) => boolean): Promise<v
 
 const toHex = (value: number, digits: number): string =>
   value.toString(16).toUpperCase().padStart(digits, '0');
-/** The kernel prints each 32 bits of an address as a number of the machine. */
+/** The kernel prints each 32-bit word of an address in the machine's byte order. */
 const wordOf = (bytes: readonly number[]): string =>
   (endianness() === 'LE' ? bytes.toReversed() : bytes).map((byte) => toHex(byte, 2)).join('');
 
@@ -145,7 +145,9 @@ const ZEROS = wordOf([0, 0, 0, 0]);
 const MAPPED = ZEROS + ZEROS + wordOf([0, 0, 255, 255]);
 const LOOPBACK_6 = ZEROS + ZEROS + ZEROS + wordOf([0, 0, 0, 1]);
 
-/** An end as the tables write it; null: it isn't on loopback. A program may reach IPv4 through a socket of IPv6. */
+/**
+ * Formats an endpoint as in the tables, or returns null if it is not on loopback. An IPv6 socket can carry IPv4 too.
+ */
 function toRow({ address = '', port = 0 }: Endpoint): { ipv4: string | null; ipv6: string } | null {
   const suffix = `:${toHex(port, 4)}`;
   if (address === '::1') return { ipv4: null, ipv6: LOOPBACK_6 + suffix };

@@ -1,14 +1,14 @@
 /**
- * Child processes on a machine that may have no room for one. `spawn` tells it in three ways: it throws (out of memory),
- * or gives a child without a pid that says why later, and then without the streams that its type promises (out of
- * descriptors) or with them (no such program).
+ * Starts child processes and unifies the three ways in which `spawn` fails. It throws (out of memory), or it returns a
+ * child without a pid that emits `error` later, either without its streams (out of descriptors) or with them (no such
+ * program).
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 
 /**
- * A child that runs, with its streams, or why there is none. Whoever waits for it misses nothing of it.
+ * Resolves with a running child, or with the error. It resolves before the child emits any event.
  * @param start calls `spawn`
  */
 export async function startProcess<Child extends ChildProcess>(

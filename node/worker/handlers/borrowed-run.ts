@@ -1,8 +1,9 @@
 /**
- * A durable run as one call on a resident process. To its attempt, it looks like a process of its own.
+ * Executes a durable run as one call on a resident process. To the attempt, it looks like a dedicated process.
  *
- * Only the end of the process can stop a call. Other runs in that process then end without a result, as do all runs
- * in a shared process that crashes. The master queues them again, and later attempts share with no other run.
+ * A call can only be stopped by killing the process. Other runs in that process then end without a result, as do all
+ * runs in a shared process that crashes. The master requeues them, and their later attempts get a process to
+ * themselves.
  */
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -67,7 +68,7 @@ export class BorrowedRun {
     const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
     const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs, resident }) => {
       if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
-      // Where a lowered process cannot be raised, best-effort runs and other work keep to their own processes.
+      // If a lowered process cannot be raised again, best-effort runs must not share processes with other work.
       const priority = resident?.priority;
       if (dispatch.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
       return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
@@ -82,7 +83,7 @@ export class BorrowedRun {
     this.#process.acquire(this.#use);
   }
 
-  /** Null once the process has a user id. */
+  /** Resolves with null once the process has a uid, or with the reason why it has none. */
   async acquireUser(): Promise<{ readonly code: 'FULL'; readonly message: string } | null> {
     const user = await this.#process.user;
     return user.ok ? null : { code: 'FULL', message: user.error };

@@ -22,7 +22,7 @@ export interface ProcessSample {
   readonly isRunnable: boolean;
 }
 
-/** The way to a web server. The process must be ready and in use, so that it is not frozen. */
+/** Connects to a web server. The process must be ready and in use, so that it is not frozen. */
 export interface ServerPort {
   /** A new connection to its port, with half-close. A failure is an `error` event, or an end without data. */
   connect(): Socket;
@@ -48,7 +48,7 @@ export interface ResidentProcess
   thaw(): void;
   /** Measured when it was last frozen. */
   memoryBytes(): number;
-  /** Since its start. Null if it is not counted. */
+  /** The usage since the process started, or null if it is not measured. */
   usage(): ProgramUsage | null;
   /** Null once it has ended. */
   sample(): ProcessSample | null;

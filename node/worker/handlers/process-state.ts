@@ -5,7 +5,7 @@ import type { Fault } from './faults.ts';
 export interface ProcessState {
   /** `loading` and `serving` take new work. A `retired` process finishes its calls, and is then killed. */
   readonly phase: 'loading' | 'serving' | 'retired' | 'killed' | 'ended';
-  /** From its creation until the handler was loaded. Null until then. */
+  /** The time from its creation until the handler was loaded. Null until then. */
   readonly startupMs: number | null;
   /** Why the worker killed it. */
   readonly fault: Fault | null;

@@ -1,4 +1,4 @@
-/** The passwd(5) and group(5) files of a sandbox. Per-run users and users from LDAP are not in those of the node. */
+/** The passwd(5) and group(5) files of a sandbox. The node's own files do not list per-run users or LDAP users. */
 import { readFile } from 'node:fs/promises';
 import type { RunUser } from './types.ts';
 
@@ -17,7 +17,7 @@ export async function readAccounts(): Promise<AccountFiles> {
 /** A user that has only a number gets the same name in every run. */
 export const loginName = ({ name }: RunUser): string => (/^\d+$/.test(name) ? 'fsched-run' : name);
 
-/** The files that differ from the node's. Java and ssh take the home directory from passwd, and ignore HOME. */
+/** Returns the files that differ from the node's. Java and ssh read the home directory from passwd, not from HOME. */
 export function accountsFor({ passwd, group }: AccountFiles, user: RunUser, home: string): AccountFiles {
   const name = loginName(user);
   const entryOf = (id: number): RegExp => new RegExp(`^[^:\\n]*:[^:\\n]*:${id}:.*\\n?`, 'm');

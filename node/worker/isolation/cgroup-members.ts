@@ -1,9 +1,9 @@
-/** Tells the daemon's own processes from others that share its control group. */
+/** Distinguishes the daemon's own processes from others that share its cgroup. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readProcess } from '../../os/procfs.ts';
 
-/** `own` has this process, its descendants, and the wrapper that started it on behalf of an older Node. */
+/** `own` lists this process, its descendants, and the wrapper that started it if the system's Node is too old. */
 export function readCgroupMembers(group: string): { own: number[]; foreign: number[] } {
   const isWrapped = process.execArgv.some((word) => word.endsWith('/with-launcher.mjs'));
   const root = isWrapped ? process.ppid : process.pid;

@@ -1,7 +1,7 @@
 /**
- * Control groups (v2) of runs: limits that hold for all processes of a run together, and a way to kill them all.
- * The daemon makes them below its own group where that was delegated to it, or is the root; cgroup-v2.rst,
- * "Delegation" and "No Internal Process Constraint". A group may be made of files on a ram disk in tests.
+ * Manages the cgroups (v2) of runs. A cgroup limits all processes of a run together, and can kill them all at once.
+ * The daemon creates them below its own cgroup, if that was delegated to it or is the root cgroup. See "Delegation"
+ * and "No Internal Process Constraint" in cgroup-v2.rst. Tests may substitute plain files on a RAM disk.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,17 +14,17 @@ import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';
 
 export interface CgroupOptions {
-  /** Tells the groups of one daemon from those of another in the same group; the same after a restart. */
+  /** Distinguishes this daemon's cgroups from those of another daemon in the same parent. Stable across restarts. */
   readonly tag: string;
-  /** Controllers that there must be. @default memory and pids */
+  /** The controllers that must be available. @default memory and pids */
   readonly required?: readonly string[];
-  /** Directory of this process's own group. @default what the kernel says */
+  /** The directory of this process's cgroup. @default read from /proc */
   readonly own?: string;
 }
 
-/** Without these two a group limits nothing that prlimit doesn't. */
+/** Without these two controllers, a cgroup adds nothing to what prlimit enforces. */
 const REQUIRED = ['memory', 'pids'];
-/** Limits of time, and counts of what is written. */
+/** `cpu` limits CPU time, and `io` counts the bytes written. */
 const OPTIONAL = ['cpu', 'io'];
 /** A helper that forks while it is being moved leaves a child behind. */
 const MOVE_ROUNDS = 20;
@@ -47,7 +47,9 @@ export class CgroupTree {
     this.#clock = clock;
   }
 
-  /** The failure says why there are none. Groups that an earlier start of the daemon left are killed and removed. */
+  /**
+   * Kills and removes any cgroups that the previous daemon process left. A failure says why cgroups are unavailable.
+   */
   static async open(options: CgroupOptions, clock: Clock): Promise<Outcome<CgroupTree, string>> {
     const own = options.own ?? findOwnCgroup();
     if (own === null) return fail(NO_CGROUP_V2);
@@ -70,7 +72,7 @@ export class CgroupTree {
     }
   }
 
-  /** Whether the run's memory and processes are limited by its group. */
+  /** Whether cgroups limit the memory and the process count of runs. */
   get limits(): boolean {
     return REQUIRED.every((name) => this.#controllers.includes(name));
   }
@@ -79,7 +81,7 @@ export class CgroupTree {
     return this.#controllers.includes('cpu');
   }
 
-  /** A new group without processes. Throws when it can't be made. */
+  /** Creates an empty cgroup with these limits, or throws. */
   create(name: string, limits: RunLimits): RunCgroup {
     const directory = join(this.#runs, name);
     mkdirSync(directory);
@@ -93,11 +95,11 @@ export class CgroupTree {
     }
   }
 
-  /** Kills what is left and removes all groups; the daemon stays where it is. */
+  /** Kills the remaining processes and removes the cgroups of all runs. The daemon stays in its cgroup. */
   async close(): Promise<void> {
     await this.#sweep();
     orNull(() => rmdirSync(this.#runs));
-    // Only if it is not used: a process can't leave for its parent once that has controllers for others.
+    // This succeeds only if the leaf is empty. The daemon cannot move back to a parent that has controllers enabled.
     orNull(() => rmdirSync(this.#leaf));
   }
 
@@ -109,7 +111,10 @@ export class CgroupTree {
     writeFileSync(join(this.#runs, 'cgroup.subtree_control'), words);
   }
 
-  /** Only the root group can both hold processes and pass controllers on, so the daemon and its helpers move to a leaf. */
+  /**
+   * Only the root cgroup can both contain processes and enable controllers for children, so the daemon and its helpers
+   * move to a leaf.
+   */
   async #enableBelow(): Promise<void> {
     const control = join(this.#own, 'cgroup.subtree_control');
     const enabled = readWords(control);
@@ -150,7 +155,7 @@ export class CgroupTree {
   }
 }
 
-/** Directory of the cgroup v2 that this process is in; null without one. */
+/** Returns the directory of this process's cgroup (v2), or null if there is none. */
 export function findOwnCgroup(): string | null {
   const mounts = orNull(() => readFileSync('/proc/self/mountinfo', 'utf8')) ?? '';
   const own = /^0::(\/.*)$/m.exec(orNull(() => readFileSync('/proc/self/cgroup', 'utf8')) ?? '')?.[1];

@@ -1,6 +1,6 @@
 /**
- * The sandbox of an image. The image is the read-only root, so everything else needs a mount point in it. Of the node,
- * it shows only fsched's own programs and the files that resolve names.
+ * The sandbox for a container image. The image is the read-only root, so everything else needs a mount point in it.
+ * The only host files exposed are fsched's own programs and the name resolver's configuration.
  */
 import { IMAGE_WORK_DIRECTORY } from '../../../protocols/schema/oci-image.ts';
 import type { MountPoints } from '../../images/root.ts';
@@ -21,7 +21,7 @@ export const imageMountPoints = (workRoot: string): MountPoints => ({
   files: ['/etc/passwd', '/etc/group', '/etc/hosts', '/etc/resolv.conf'],
 });
 
-/** The options that replace those of the node's system. No word of them comes from the image. */
+/** The options that mount an image in place of the node's system directories. None of them is taken from the image. */
 export function showImage(root: string, workDirectory: string, network: boolean): string[] {
   return [
     ...['--ro-bind', root, '/', '--proc', '/proc', '--dev', '/dev'],

@@ -1,12 +1,12 @@
 /**
- * What a program outside the system directories needs to start: its installation. The sandbox shows whole directories,
- * but never one that holds more than programs: a home directory, the data of the node, or a root of these. Pure.
+ * Finds the installation directories that a program outside the system directories needs. The sandbox exposes whole
+ * directories, but never a home directory, the node's data, or an ancestor of either. Pure.
  */
 import { basename, dirname, join } from 'node:path';
 
-/** Shown by the sandbox as they are. */
+/** The sandbox always exposes these. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32', '/nix/store', '/gnu/store'];
-/** Of an installation in a directory that holds other things, too. */
+/** The subdirectories to expose if an installation prefix also holds other files. */
 const PARTS = ['bin', 'sbin', 'lib', 'lib64', 'libexec'];
 
 export function isInside(path: string, directory: string): boolean {
@@ -19,13 +19,13 @@ export function isSystemPath(path: string): boolean {
 
 export interface PrivatePlaces {
   readonly homes: readonly string[];
-  /** What no program may see: data directory, working directories. */
+  /** Paths that no program may see: the data directory and the run directories. */
   readonly hidden: readonly string[];
 }
 
 /**
- * Directories to show for programs in `directory` (absolute, without symbolic links); empty when it is a system
- * directory, or one that can't be shown without showing what is private.
+ * Returns the directories to expose for programs in `directory`, which is absolute and has no symbolic links. Empty
+ * for a system directory, or if exposing it would reveal private files.
  */
 export function installationOf(directory: string, places: PrivatePlaces): string[] {
   if (isSystemPath(directory)) return [];
@@ -33,7 +33,7 @@ export function installationOf(directory: string, places: PrivatePlaces): string
   const name = basename(directory);
   const holdsPrograms = ['bin', 'sbin', '.bin', 'shims'].includes(name);
   if (holdsPrograms && !isPrivate(prefix, places)) {
-    // ~/.local, ~/.cargo and the like hold settings and secrets beside the programs.
+    // ~/.local, ~/.cargo and the like hold settings and secrets as well as programs.
     if (name === 'shims' || !isDotDirectoryOfHome(prefix, places)) return [prefix];
   }
   if (name === 'bin' || name === 'sbin') {
@@ -44,7 +44,7 @@ export function installationOf(directory: string, places: PrivatePlaces): string
 
 function isPrivate(directory: string, { homes, hidden }: PrivatePlaces): boolean {
   if (directory === '/' || (dirname(directory) === '/' && directory !== '/opt')) return true;
-  // Another user's home is no less private for not being known here.
+  // Any directory in /home is private, even if /etc/passwd does not list it.
   if (dirname(directory) === '/home') return true;
   if (homes.some((home) => isInside(home, directory))) return true;
   return hidden.some((place) => isInside(place, directory) || isInside(directory, place));

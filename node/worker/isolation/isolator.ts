@@ -1,4 +1,6 @@
-/** The words and the groups that isolate each program, of what this machine was found to give. */
+/**
+ * Builds the command line, sandbox and cgroup that isolate each program, from the mechanisms that this machine has.
+ */
 
 import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -30,7 +32,7 @@ import { UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
 
 export interface IsolationParts {
-  /** What starts programs and isolates them by itself; null: small programs do, one after the other. */
+  /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */
   readonly launcher: NativeLauncher | null;
   readonly chain: ExecChain;
   readonly identity: Identity;
@@ -43,23 +45,23 @@ export interface IsolationParts {
   readonly clock: Clock;
 }
 
-/** What bubblewrap itself adds inside its user namespace. */
+/** The processes that bubblewrap itself adds inside its user namespace. */
 const SANDBOX_TASKS = 2;
 /**
- * Where programs share a user, the kernel counts the threads of those that start later against the limit of each one,
- * which cannot be raised then. This is room for 256 more handlers with the 16 threads of a busy Node.
+ * If programs share a user, the threads of later programs count against each earlier program's limit, which cannot be
+ * raised afterwards. This allows for 256 more handlers with the 16 threads of a busy Node process.
  */
 const NEIGHBOUR_TASKS = 4096;
 
 export class Isolator implements AsyncDisposable {
-  /** What the operator should know, one sentence each. */
+  /** Warnings for the operator, one sentence each. */
   readonly notes: readonly string[];
-  /** Of the working directories; without symbolic links. */
+  /** The parent of the run directories, without symbolic links. */
   readonly root: string;
   readonly priority: NodePriority;
   readonly #options: IsolationOptions;
   readonly #parts: IsolationParts;
-  /** For the one user that all programs share. */
+  /** Counts the threads of the user that all programs share. */
   #countSharedTasks: (() => Promise<number>) | null = null;
   readonly #openFilesCeiling = readOpenFilesCeiling();
 
@@ -80,17 +82,17 @@ export class Isolator implements AsyncDisposable {
     this.notes = warning === undefined || options.limits === UNLIMITED ? own.notes : [warning, ...own.notes];
   }
 
-  /** Whom a run in this directory goes by; null when all users are in use. Throws when the disk refuses. */
+  /** Allocates a user for the run in this directory. Null if all users are in use. Throws on disk errors. */
   lendUser(directory: string): Promise<LentUser | null> {
     return this.#parts.users.lend(directory);
   }
 
-  /** Sweeps what dead daemons left under users that runs have as their own. Never rejects. */
+  /** Cleans up what crashed daemons left under per-run users. Never rejects. */
   recoverUsers(): Promise<void> {
     return this.#parts.users.recover();
   }
 
-  /** Leftovers of run users that cannot be removed, and a configured CPU limit that does not hold; null: neither. */
+  /** A health warning about per-run users that cannot be cleaned up, or a CPU limit that is not enforced. */
   get trouble(): string | null {
     const isUnenforced = this.#options.limits.cpus !== null && this.#parts.cgroups?.limitsCpu !== true;
     const unenforced =
@@ -98,7 +100,7 @@ export class Isolator implements AsyncDisposable {
     return [this.#parts.users.trouble, unenforced].filter(Boolean).join('; ') || null;
   }
 
-  /** Whom directories and files of its programs must belong to; null: the daemon's own user. */
+  /** The owner for the files of a run with this user, or null for the daemon's user. */
   ownerOf({ user }: LentUser): RunUser | null {
     return this.#changesUser ? user : null;
   }
@@ -107,12 +109,12 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.identity.kind !== 'daemon';
   }
 
-  /** Where a program finds the secrets that are in this directory. */
+  /** The path at which a program sees the secrets in this directory. */
   shownSecrets(directory: string): string {
     return this.sandboxed ? SHOWN_SECRETS : directory;
   }
 
-  /** Whether runs reach `root` through the file system of the node, as other users than the daemon. */
+  /** Whether runs access `root` through the node's file system, as a different user from the daemon. */
   get isRootOpen(): boolean {
     return this.#changesUser && !this.sandboxed;
   }
@@ -126,7 +128,7 @@ export class Isolator implements AsyncDisposable {
     return this.launcher !== null && this.#parts.sandbox?.program === null;
   }
 
-  /** Whether a command of `lent` that works in `directory` may name this program by its absolute path. */
+  /** Whether a run with this user and directory may start this program by its absolute path. */
   allows(lent: LentUser, program: string, directory: string): boolean {
     const { sandbox } = this.#parts;
     if (sandbox !== null) return sandbox.allows(program, directory);
@@ -142,7 +144,7 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.launcher;
   }
 
-  /** What the launcher does for a program of `lent`, named by its absolute path, that works in `directory`. */
+  /** Builds the isolation part of the launcher's spec. The first word is the program's absolute path. */
   async order(
     lent: LentUser,
     cpus: readonly number[],
@@ -171,7 +173,7 @@ export class Isolator implements AsyncDisposable {
     };
   }
 
-  /** Without a launcher: the whole argument vector for a program of `lent`, named by its absolute path, that works in `directory`. */
+  /** Builds the complete command line for a node without the launcher. The program must have an absolute path. */
   async wrap(
     lent: LentUser,
     cpus: readonly number[],
@@ -183,8 +185,9 @@ export class Isolator implements AsyncDisposable {
     const view = await this.#view(lent, directory, program[0], access);
     const by = (tool: string | null, args: readonly string[]) =>
       tool === null || args.length === 0 ? [] : [tool, ...args];
-    // Limits inside the sandbox, whose user namespace counts its own processes only; and before the user changes, since
-    // root may raise them. The signal of the daemon's death is last: a change of user clears it.
+    // Limits are set inside the sandbox, because its user namespace counts only its own processes, and before the user
+    // changes, because only root can raise them. The parent-death signal is set last, because a change of user clears
+    // it.
     const words: string[] = [
       ...by(chain.taskset, cpus.length === 0 ? [] : ['-c', formatCpuList(cpus)]),
       ...(view === null || sandbox?.program == null
@@ -200,12 +203,12 @@ export class Isolator implements AsyncDisposable {
     return words as [string, ...string[]];
   }
 
-  /** What goes with the words, as descriptor FILTER_DESCRIPTOR, to be closed when it was handed on; null: nothing. */
+  /** Opens the seccomp filter, to be passed as FILTER_DESCRIPTOR and then closed. Null if there is no filter. */
   openFilter(): number | null {
     return this.#parts.sandbox?.openFilter() ?? null;
   }
 
-  /** Null where the daemon can make none. Throws when the machine has no room for more. */
+  /** Null if cgroups are unavailable. Throws if the cgroup cannot be created. */
   createGroup(
     name: string,
     requested: { readonly memoryBytes?: number; readonly cpuLimit?: number } = {},
@@ -219,7 +222,7 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.cgroups?.create(name, limits) ?? null;
   }
 
-  /** Limits the memory of runs that have no control group. */
+  /** Limits the memory of runs that have no cgroup. */
   get memoryWatch(): MemoryWatch {
     return this.#parts.memoryWatch;
   }
@@ -236,7 +239,7 @@ export class Isolator implements AsyncDisposable {
     return { ...status, priority: this.priority.mechanism };
   }
 
-  /** Whether a program may speak to what listens on loopback as the daemon's own user. */
+  /** Whether a program can connect to loopback services as the daemon's own user. */
   get speaksAsDaemon(): boolean {
     return !this.#changesUser && (this.#parts.sandbox === null || this.#options.sandboxNetwork);
   }
@@ -251,7 +254,7 @@ export class Isolator implements AsyncDisposable {
     return !this.sandboxed || this.#options.sandboxNetwork || this.#options.allowNetwork === true;
   }
 
-  /** What a run has; without a user, what all have. */
+  /** Describes the isolation of one run or, without a user, of runs in general. */
   describe(lent: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
     const { limits } = this.#options;
@@ -268,7 +271,7 @@ export class Isolator implements AsyncDisposable {
     };
   }
 
-  /** Of a run for which so much is kept, or nothing; null: it is not limited. */
+  /** The lower of a run's reserved memory and the node's limit per run. Null if neither is set. */
   memoryLimitBytes(kept = Number.POSITIVE_INFINITY): number | null {
     const most = Math.min(kept, this.#options.limits.memoryBytes ?? Number.POSITIVE_INFINITY);
     return Number.isFinite(most) ? most : null;
@@ -297,9 +300,9 @@ export class Isolator implements AsyncDisposable {
     return view;
   }
 
-  /** Arguments for `setpriv`; none where nothing is to change. */
+  /** The arguments for `setpriv`. Empty if nothing needs to change. */
   #privileges({ user }: LentUser): string[] {
-    // Bubblewrap itself takes away new privileges, and dies with the daemon.
+    // Bubblewrap already sets no_new_privs and dies with the daemon.
     if (!this.#changesUser)
       return this.#parts.sandbox === null ? ['--no-new-privs', '--pdeathsig', 'KILL', '--'] : [];
     const become = ['--reuid', String(user.uid), '--regid', String(user.gid), '--clear-groups'];
@@ -308,8 +311,8 @@ export class Isolator implements AsyncDisposable {
   }
 
   /**
-   * Limits that the kernel holds per process or per user (getrlimit(2)), by the names of prlimit(1); control groups hold
-   * more. Core files are never written: they would hold memory of the program, and fill the disk.
+   * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the others.
+   * Core dumps are disabled, because they would contain the program's memory and fill the disk.
    */
   async #limits(lent: LentUser, access: RunAccess): Promise<ReadonlyMap<string, number>> {
     const { openFiles, processes, fileBytes } = this.#options.limits;
@@ -329,20 +332,20 @@ export class Isolator implements AsyncDisposable {
   }
 
   /**
-   * Processes that count before the first of the run: the kernel counts all of one user, in one user namespace. Null:
-   * the limit is of no effect for this user (root).
+   * Returns how many threads already count against the run's RLIMIT_NPROC. The kernel counts all threads of a user
+   * within a user namespace. Null for root, to whom the limit does not apply.
    */
   async #countTasks({ user: { uid }, own }: LentUser, { isResident }: RunAccess): Promise<number | null> {
     if (uid === 0) return null;
     if (own) return 0;
     if (this.#parts.sandbox !== null && !this.#changesUser) return SANDBOX_TASKS;
-    // Each time anew: what a run before left as zombies counts until somebody has waited for it.
+    // Count again for each run, because zombies of earlier runs count until they are reaped.
     this.#countSharedTasks ??= shareCalls(() => countTasks(uid));
     return (await this.#countSharedTasks()) + (isResident ? NEIGHBOUR_TASKS : 0);
   }
 }
 
-/** The hard limit of open files of this process, beyond which a run's can't be raised. */
+/** This process's hard limit on open files, which a run's limit cannot exceed. */
 function readOpenFilesCeiling(): number {
   const limits = orNull(() => readFileSync('/proc/self/limits', 'latin1')) ?? '';
   const hard = /^Max open files\s+\S+\s+(\S+)/m.exec(limits)?.[1];

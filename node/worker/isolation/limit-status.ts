@@ -1,4 +1,4 @@
-/** Describes which limits hold on this node, for the log, health and `fsched doctor`. Pure. */
+/** Describes which limits this node enforces, for the log, the health report and `fsched doctor`. Pure. */
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 
 const NO_CPU_LIMIT = '--cpus and --cpu-limit do not limit CPU time';

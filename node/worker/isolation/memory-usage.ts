@@ -45,7 +45,10 @@ export async function readTreeMemory(roots: readonly number[]): Promise<ProcessM
   return [...found.values()];
 }
 
-/** Bytes by pid, with shared pages divided among their users. The kernel walks page tables for this, off the event loop. */
+/**
+ * Returns bytes by pid, dividing shared pages among their users. The kernel walks page tables, so this reads
+ * asynchronously.
+ */
 export async function readProportionalMemory(
   processes: readonly ProcessMemory[],
 ): Promise<Map<number, number>> {

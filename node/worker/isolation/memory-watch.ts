@@ -1,5 +1,5 @@
 /**
- * Enforces memory limits by sampling, on nodes without control groups. Resource limits cannot do this: RLIMIT_DATA and
+ * Enforces memory limits by sampling, on nodes without cgroups. Resource limits cannot do this: RLIMIT_DATA and
  * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
  */
 import type { Clock } from '../../lib/ports.ts';
@@ -69,7 +69,7 @@ export class MemoryWatch {
       if (!isExceeded && usedBytes > program.limitBytes) {
         shares = await readProportionalMemory(processes);
         usedBytes = sum([...shares.values()]);
-        // Shares shift while processes fork and exit, so only what two samples in a row show counts.
+        // Shares shift while processes fork and exit, so count only the memory seen in two consecutive samples.
         isExceeded =
           sum([...shares].map(([pid, bytes]) => Math.min(bytes, previous.get(pid) ?? 0))) >
           program.limitBytes;

@@ -1,4 +1,4 @@
-/** What isolation this machine can give is found out once, by trying it. */
+/** Detects at startup which isolation this machine supports, by running test programs. */
 import { execFile } from 'node:child_process';
 import { chmod, chown, lstat, mkdir, realpath, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -24,35 +24,35 @@ import { IsolationError, type IsolationOptions, type LentUser, UNLIMITED } from 
 import { formatUidRange } from './uid-range.ts';
 import { explainUserNamespaces } from './user-namespaces.ts';
 
-/** Told with a sandbox that filters nothing. */
+/** The warning for a sandbox without a seccomp filter. */
 export const UNFILTERED =
   'system calls of programs are not filtered: seccomp does not work here, or not on this architecture';
 
 const run = promisify(execFile);
 
 export interface IsolationPlace {
-  /** Where programs and the tools are looked for, as in PATH. */
+  /** The search path for programs and tools, in the format of PATH. */
   readonly searchPath: string;
-  /** Of the working directories; made if need be. */
+  /** The parent of the run directories. It is created if needed. */
   readonly directory: string;
-  /** Of the working directories when programs run as another user without a sandbox; made if need be. */
+  /** Replaces `directory` if programs run as another user without a sandbox. It is created if needed. */
   readonly openDirectory: string;
-  /** What no program may see in a sandbox, whatever else is shown. */
+  /** Paths that a sandbox must never expose. */
   readonly hidden: readonly string[];
-  /** Names this node's control groups. */
+  /** Part of the names of this node's cgroups. */
   readonly tag: string;
-  /** Of the claims on users that runs have as their own, of all daemons of the machine; made if need be. */
+  /** Where all daemons of the machine record their claims on per-run users. It is created if needed. */
   readonly claimsDirectory: string;
 }
 
 export interface IsolationDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What isolates programs by itself, where it can. @default null */
+  /** The native launcher, which is preferred if it works. @default null */
   readonly native?: NativeLauncher | null;
 }
 
-/** @throws IsolationError: what was asked for can't be had */
+/** @throws IsolationError if the requested isolation is unavailable */
 export async function openIsolation(
   options: IsolationOptions,
   place: IsolationPlace,
@@ -115,7 +115,7 @@ async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<voi
   }
 }
 
-/** The ways to isolate are tried one after the other. */
+/** The context in which the isolation mechanisms are tried, one after another. */
 interface Trial {
   readonly options: IsolationOptions;
   readonly place: IsolationPlace;
@@ -124,7 +124,7 @@ interface Trial {
   readonly notes: string[];
 }
 
-/** Null when there is to be or can be no sandbox. */
+/** Null if the sandbox is turned off or does not work. */
 async function openSandboxed(trial: Trial): Promise<Isolator | null> {
   const { options, place, notes } = trial;
   if (options.sandbox === 'off') return null;
@@ -170,7 +170,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   const { place, parts } = trial;
   const { identity } = parts;
   const changes = identity.kind !== 'daemon';
-  // Another user must be able to pass through, and only to pass through.
+  // Other users must be able to traverse the directory, but not to list it.
   const root = changes ? await makeRoot(place.openDirectory, 0o711) : await makeRoot(place.directory, 0o700);
   const isolator = await isolatorOf(trial, null, root);
   if (!changes || (await tryOut(isolator, trial)).ok) return isolator;
@@ -181,7 +181,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   );
 }
 
-/** By the launcher, or by bubblewrap, which then stands in a chain of small programs. */
+/** Creates an isolator whose sandbox is built by the launcher, or by bubblewrap as part of the exec chain. */
 async function sandboxBy(
   { launcher, program }: { readonly launcher: NativeLauncher | null; readonly program: string | null },
   trial: Trial,
@@ -205,7 +205,7 @@ async function sandboxBy(
   return isolatorOf({ ...trial, parts: { ...parts, launcher } }, sandbox, root);
 }
 
-/** What this version can do is told nowhere else. */
+/** The help text is the only way to learn which options this version supports. */
 async function readHelp(program: string): Promise<string> {
   return run(program, ['--help']).then(
     ({ stdout, stderr }) => stdout + stderr,
@@ -231,9 +231,9 @@ async function openUsers({ place, parts, dependencies }: Trial, reachesShared: b
 }
 
 /**
- * Whether a program can write in its directory, by its absolute path, with all that is wrapped around it. On a full
- * disk only whether it can be run at all: nobody can write there, and that says nothing against the isolation. The
- * failure is a clause about the program; null: nobody knows more.
+ * Tests whether a fully isolated program can write to its directory by absolute path. On a full disk it only tests
+ * that the program runs, because a failed write would say nothing about the isolation. The error describes the failed
+ * start, or is null if the cause is unknown.
  */
 async function tryOut(
   isolator: Isolator,
@@ -287,7 +287,7 @@ async function tryOut(
   }
 }
 
-/** Of a range the last: where a container has only so many ids, it is the first to be missing. */
+/** Tests with the last uid of a range, because that is the first to be missing in a container with few ids. */
 function forTrial(identity: Identity): LentUser {
   const release = async () => undefined;
   if (identity.kind !== 'own') return { user: identity.user, own: false, release };
@@ -295,7 +295,7 @@ function forTrial(identity: Identity): LentUser {
   return { user: { name: String(last), uid: last, gid: last }, own: true, release };
 }
 
-/** Among directories of others only one of our own is taken: somebody could have put theirs in its place. */
+/** Accepts an existing directory only if the daemon owns it, because another user could have created it first. */
 async function makeRoot(directory: string, mode: number): Promise<string> {
   await mkdir(dirname(directory), { recursive: true, mode: 0o711 });
   try {

@@ -1,6 +1,7 @@
 /**
- * What a user of the machine reaches by itself. The daemon looks as root, whom no closed directory stops: what it finds
- * in one must neither be shown to programs nor be told apart from what isn't there.
+ * Checks which paths a user could reach without the daemon's help. The daemon may be root, which can enter any
+ * directory. A file in a directory that the user cannot enter must not be exposed, and must look the same as a missing
+ * file.
  */
 import { realpathSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -12,12 +13,12 @@ export interface Ids {
   readonly gid: number;
 }
 
-/** Nobody's ids: only what all users of the machine may do is left. */
+/** Ids that match no user or group, so that only the permissions for "others" apply. */
 export const ANYBODY: Ids = { uid: -1, gid: -1 };
 
 /**
- * Where the absolute `path` leads; null where it leads nowhere, or where `who` may not search a directory above it, by
- * its name or by where that leads. Never into /proc, where links lead past closed directories into other processes.
+ * Resolves an absolute path. Null if it does not exist, or if the user cannot search a parent directory of the path or
+ * of its target. Paths in /proc are always refused, because its links bypass directory permissions.
  */
 export function reach(path: string, who: Ids): string | null {
   return orNull(() => {
@@ -28,7 +29,7 @@ export function reach(path: string, who: Ids): string | null {
   });
 }
 
-/** From the top down, the root included. */
+/** Returns the ancestors of a path, starting with the root. */
 export function parentsOf(path: string): string[] {
   const parents: string[] = [];
   for (let parent = dirname(path); parents[0] !== parent; parent = dirname(parent)) parents.unshift(parent);
@@ -38,7 +39,9 @@ export function parentsOf(path: string): string[] {
 const isOpen = (path: string, who: Ids): boolean =>
   parentsOf(path).every((parent) => maySearch(statSync(parent), who));
 
-/** As the kernel decides (path_resolution(7)): the first class that fits counts alone. */
+/**
+ * Follows the kernel's rule (path_resolution(7)): only the first matching class of owner, group and others applies.
+ */
 function maySearch({ mode, uid, gid }: Stats, who: Ids): boolean {
   if (who.uid === 0) return true;
   if (who.uid === uid) return (mode & 0o100) !== 0;

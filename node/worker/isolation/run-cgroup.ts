@@ -1,4 +1,4 @@
-/** The control group of one run (cgroup-v2.rst). */
+/** The cgroup of one run (cgroup-v2.rst). */
 import { existsSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../lib/or-null.ts';
@@ -19,12 +19,13 @@ export class RunCgroup {
     this.#clock = clock;
   }
 
-  /** Throws when a limit is refused. */
+  /** Throws if the kernel rejects a limit. */
   limit(limits: RunLimits, controllers: readonly string[]): void {
     const { memoryBytes, processes, cpus } = limits;
     if (memoryBytes !== null && controllers.includes('memory')) {
       this.#write('memory.max', String(memoryBytes));
-      // A run that loses one of its processes is seldom worth anything; and the report can say why it ended.
+      // Kill the whole run when it is out of memory. It could rarely continue anyway, and the report can give the
+      // cause.
       this.#write('memory.oom.group', '1');
       // There is no such file without swap.
       orNull(() => this.#write('memory.swap.max', '0'));
@@ -35,12 +36,12 @@ export class RunCgroup {
     }
   }
 
-  /** Path of the file through which processes enter. */
+  /** The path of the file to which a pid is written to join the cgroup. */
   get entrance(): string {
     return join(this.#directory, 'cgroup.procs');
   }
 
-  /** Throws when the process can't be moved, as when it has ended. */
+  /** Throws if the process cannot be moved, for example because it has exited. */
   enter(pid: number): void {
     this.#write('cgroup.procs', String(pid));
   }
@@ -58,7 +59,10 @@ export class RunCgroup {
     return orNull(() => this.#write('cgroup.freeze', isFrozen ? '1' : '0')) !== null;
   }
 
-  /** Ranks it below its sibling groups, or level with them. Needs the cpu controller. Linux 5.15 added `cpu.idle`. */
+  /**
+   * Gives it a lower CPU priority than its siblings, or the same. Needs the cpu controller. `cpu.idle` needs Linux
+   * 5.15.
+   */
   setLow(isLow: boolean): void {
     const hasIdle = existsSync(join(this.#directory, 'cpu.idle'));
     orNull(() =>
@@ -66,21 +70,21 @@ export class RunCgroup {
     );
   }
 
-  /** Whether the kernel killed something of it because its memory was used up. */
+  /** Whether the kernel killed one of its processes for reaching the memory limit. */
   wasOutOfMemory(): boolean {
     const events = orNull(() => this.#read('memory.events')) ?? '';
-    // `oom_kill` alone also counts kills for which the machine, not this limit, ran out.
+    // `oom_kill` alone would also count kills caused by the whole machine running out of memory.
     return /^oom [1-9]/m.test(events) && /^oom_kill [1-9]/m.test(events);
   }
 
-  /** To disks, also by processes that are over; 0 where the kernel doesn't say (no `io` controller). */
+  /** The bytes written to disk, including by exited processes. 0 without the `io` controller. */
   readWrittenBytes(): number {
     const text = orNull(() => this.#read('io.stat')) ?? '';
-    // What lies on devices of devices is told by each of them.
+    // Stacked block devices each report the same writes, so take the maximum and not the sum.
     return Math.max(0, ...[...text.matchAll(/ wbytes=(\d+)/g)].map(([, bytes]) => Number(bytes)));
   }
 
-  /** Kills every process in it, also those being forked (since Linux 5.14); false when some are left. */
+  /** Kills all its processes, including those being forked (needs Linux 5.14). Returns false if some remain. */
   async kill(): Promise<boolean> {
     if (!this.#isPopulated()) return true;
     orNull(() => this.#write('cgroup.kill', '1'));
@@ -92,14 +96,14 @@ export class RunCgroup {
     return true;
   }
 
-  /** False when it withstands. */
+  /** Returns false if the cgroup could not be removed. */
   async remove(): Promise<boolean> {
     const deadline = this.#clock.monotonicMs() + GIVE_UP_MS;
     while (this.#clock.monotonicMs() < deadline) {
       const code = this.#remove();
       if (code === null || code === 'ENOENT') return true;
       if (code !== 'EBUSY') return false;
-      // Zombies that nobody has waited for yet still belong to it.
+      // Zombies belong to the cgroup until they are reaped.
       await pause(this.#clock, LOOK_MS);
     }
     return false;

@@ -1,4 +1,4 @@
-/** The users that programs run as: never root unless told so in so many words. */
+/** Chooses the users that programs run as. It is never root unless the operator asks for that explicitly. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
@@ -10,12 +10,12 @@ import { DEFAULT_RUN_UIDS, findTaken, formatUidRange, type UidRange } from './ui
 
 const run = promisify(execFile);
 
-/** The daemon's own user, another for all runs, or one of a range for each. */
+/** The daemon's own user, one other user for all runs, or a user per run from a range. */
 export type Identity =
   | { readonly kind: 'daemon' | 'other'; readonly user: RunUser }
   | { readonly kind: 'own'; readonly range: UidRange };
 
-/** What the operator's choice comes to: users of their own where the daemon is root and nobody says otherwise. */
+/** Applies the default: if the daemon is root and nothing is configured, each run gets its own user. */
 export function chooseRunAs({
   runAs,
   runUids,
@@ -23,7 +23,7 @@ export function chooseRunAs({
   return runAs ?? runUids ?? (process.geteuid?.() === 0 ? DEFAULT_RUN_UIDS : null);
 }
 
-/** @throws IsolationError USER: there is none such, it is somebody's already, or the daemon may not become it */
+/** @throws IsolationError USER if the user does not exist, the uids are taken, or the daemon cannot switch users */
 export async function resolveIdentity(runAs: IsolationOptions['runAs']): Promise<Identity> {
   const own = ownUser();
   if (runAs === null) return { kind: 'daemon', user: own };
@@ -45,7 +45,7 @@ export async function resolveIdentity(runAs: IsolationOptions['runAs']): Promise
   return { kind: 'other', user };
 }
 
-/** What follows for the node and its programs from who they are; null: nothing that an operator must know. */
+/** Returns a warning about the risks of this choice of user, or null if there are none. */
 export function warningOf(identity: Identity, sandboxed: boolean): string | null {
   if (identity.kind === 'own') return null;
   const { name, uid } = identity.user;
@@ -82,7 +82,7 @@ async function checkRange(range: UidRange): Promise<UidRange> {
   );
 }
 
-/** By `getent`, which also knows what a directory service lists. */
+/** Uses `getent`, which also lists the entries of directory services. */
 async function readTable(name: 'passwd' | 'group'): Promise<string> {
   const listed = run('getent', [name], { maxBuffer: 64 * 1024 ** 2, timeout: 10_000 }).then(
     ({ stdout }) => stdout,
@@ -90,13 +90,13 @@ async function readTable(name: 'passwd' | 'group'): Promise<string> {
   return listed.catch(() => readFile(`/etc/${name}`, 'utf8').catch(() => ''));
 }
 
-/** A user without a name in the tables of the machine (as in a container) goes by its number. */
+/** A user without a passwd entry, as is common in containers, is named by its uid. */
 function ownUser(): RunUser {
   const [uid, gid] = [process.geteuid?.() ?? -1, process.getegid?.() ?? -1];
   return { name: orNull(() => userInfo().username) ?? String(uid), uid, gid };
 }
 
-/** By `id`, which also knows the users that a directory service keeps. */
+/** Uses `id`, which also finds the users of directory services. */
 async function lookUp(name: string): Promise<RunUser | null> {
   if (!/^[A-Za-z0-9_][\w.@-]*\$?$/.test(name)) return null;
   try {

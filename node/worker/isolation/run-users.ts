@@ -1,6 +1,6 @@
 /**
- * The users of this node's runs. Where each has its own, what a run leaves under it is swept before another gets it; and
- * what can't be swept is tried again, less and less often, and told meanwhile.
+ * Allocates users to this node's runs. A per-run user is cleaned up before it is reused. A failed cleanup is retried
+ * with backoff, and a health warning reports it in the meantime.
  */
 
 import pMap from 'p-map';
@@ -12,13 +12,13 @@ import { UidPool, type UidRange } from './uid-range.ts';
 import { type UserSweep, userSweep } from './user-sweep.ts';
 
 export interface RunUsers {
-  /** For a run that will work in `directory`; null when all are in use. Throws when the disk refuses. */
+  /** Allocates a user for the run in `directory`. Null if all are in use. Throws on disk errors. */
   lend(directory: string): Promise<LentUser | null>;
-  /** Sweeps what dead daemons left, this node's last one among them. Never rejects. */
+  /** Cleans up after crashed daemons, including this node's previous process. Never rejects. */
   recover(): Promise<void>;
-  /** What its operator must mend; null: nothing. */
+  /** A health warning for the operator, or null. */
   readonly trouble: string | null;
-  /** Tries nothing again. */
+  /** Stops retrying failed cleanups. */
   stop(): void;
 }
 
@@ -30,10 +30,10 @@ export function oneUser(user: RunUser): RunUsers {
 
 export interface OwnUsersOptions {
   readonly range: UidRange;
-  /** Root's alone, and there already. */
+  /** An existing directory that only root can access. */
   readonly claimsDirectory: string;
   readonly searchPath: string;
-  /** Whether runs reach what everybody on the machine may write. */
+  /** Whether runs can write to the machine's world-writable directories. */
   readonly reachesShared: boolean;
 }
 
@@ -45,15 +45,15 @@ export interface OwnUsersDependencies {
 }
 
 /**
- * Sweeps what dead daemons of this machine left under users of runs. Resolves to those of whom something stays; null: it
- * can't be told. Never rejects.
+ * Cleans up what crashed daemons of this machine left under per-run users. Resolves with the users that still have
+ * leftovers, or with null if that is unknown. Never rejects.
  */
 export async function recoverClaims(
   claims: UidClaims,
   { sweep, logger }: Pick<Required<OwnUsersDependencies>, 'sweep' | 'logger'>,
 ): Promise<readonly Orphan[] | null> {
   try {
-    // Whether its runs had a sandbox isn't known.
+    // Whether those runs had a sandbox is unknown, so also clean the shared directories.
     return await claims.recover((orphans) => sweep(orphans, true));
   } catch (err) {
     logger.warn({ err }, 'user ids left by a crashed daemon could not be cleaned up');
@@ -69,11 +69,11 @@ export class OwnUsers implements RunUsers {
   readonly #pool: UidPool;
   readonly #claims: UidClaims;
   readonly #deps: Required<OwnUsersDependencies>;
-  /** Those that are being given back, by their ids: a second sweep would kill the next run of that user. */
+  /** Releases in progress, by uid. A second concurrent sweep could kill the user's next run. */
   readonly #releases = new Map<number, Promise<void>>();
-  /** Those of this daemon that could not be swept. */
+  /** This daemon's users that could not be cleaned up. */
   readonly #stuck = new Map<number, Orphan>();
-  /** Those of dead daemons that could not be swept. */
+  /** The users of crashed daemons that could not be cleaned up. */
   #orphans: readonly Orphan[] = [];
   #recovery: Promise<void> | null = null;
   /** Resolves when the next release ends, including one that has not started yet. */
@@ -101,13 +101,13 @@ export class OwnUsers implements RunUsers {
   async lend(directory: string): Promise<LentUser | null> {
     const found = await this.#lend(directory);
     if (found !== null) return found;
-    // A daemon may have died since with many of them; and what withstood once may give way now.
+    // Another daemon may have crashed while holding many uids, and a cleanup that failed earlier may succeed now.
     await this.recover();
     void this.#tryAgain();
     for (;;) {
       const freed = await this.#lend(directory);
       if (freed !== null) return freed;
-      // One is enough.
+      // Wait only for the first release, because one free uid is enough.
       const underWay = [...this.#releases.values(), ...(this.#trying === null ? [] : [this.#trying])];
       if (underWay.length === 0) return null;
       await Promise.race([...underWay, this.#nextRelease.promise]);
@@ -169,7 +169,7 @@ export class OwnUsers implements RunUsers {
     return release;
   }
 
-  /** Until nothing of it is left nobody gets it. */
+  /** The uid returns to the pool only when all its processes and files are gone. */
   async #giveBack(orphan: Orphan): Promise<void> {
     const { uid } = orphan;
     try {

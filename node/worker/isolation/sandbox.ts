@@ -1,9 +1,12 @@
 /**
- * The sandbox: bubblewrap shows a program the system read-only, its own directory, and nothing else of the machine: own
- * processes, no network, no way to namespaces of its own. Whatever it may write is in its directory, including
- * /tmp, /var/tmp and /dev/shm, so that it counts as what it keeps on disk: a file system in memory would count as
- * nothing where no control group holds the memory. Where the daemon is root it builds the sandbox with its rights, so that
- * directories closed to the run's user can be shown, and the user changes inside; else in a user namespace.
+ * Defines the sandbox as bubblewrap options. A program sees the system read-only, its own directory, and nothing else
+ * of the machine. It has its own processes, no network by default, and cannot create namespaces.
+ *
+ * Everything writable, including /tmp, /var/tmp and /dev/shm, is inside the run directory, so that it counts as disk
+ * use. Without a cgroup, nothing would account for a tmpfs.
+ *
+ * A root daemon builds the sandbox with its own privileges and switches user inside, so that it can expose directories
+ * that the run's user cannot enter. Any other daemon uses a user namespace.
  */
 
 import { accessSync, globSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
@@ -19,26 +22,26 @@ import type { FilterFile } from './seccomp/filter-file.ts';
 import { type BundleKind, IsolationError, MOUNT_POINTS, type RunAccess } from './types.ts';
 
 export interface SandboxOptions {
-  /** Path of `bwrap`; null: the launcher does its work. */
+  /** The path of `bwrap`, or null if the launcher builds the sandbox. */
   readonly program: string | null;
   readonly network: boolean;
-  /** What its system calls go through; null where that doesn't work. */
+  /** The seccomp filter, or null if seccomp does not work here. */
   readonly filter: FilterFile | null;
   /** Whether this bubblewrap can forbid user namespaces. */
   readonly disablesUserNamespaces: boolean;
-  /** Whether the daemon is root: no user namespace. */
+  /** Whether the daemon is root, and therefore needs no user namespace. */
   readonly privileged: boolean;
-  /** Whether programs stay root, told so: they keep no capability. */
+  /** Whether programs run as root at the operator's request. They then lose all capabilities. */
   readonly dropCapabilities: boolean;
   readonly searchPath: string;
-  /** What no program may see. */
+  /** Paths that no program may see. */
   readonly hidden: readonly string[];
-  /** In which each program has its directory; without symbolic links. */
+  /** The parent of the run directories, without symbolic links. */
   readonly root: string;
 }
 
 const ROOT_DIRECTORIES = ['/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
-/** What programs read of /etc to start, to know names, time and certificates; no secrets are among them. */
+/** The parts of /etc that programs need for linking, name lookup, time zones and certificates. None holds secrets. */
 const SETTINGS = [
   'alternatives',
   'ca-certificates',
@@ -58,7 +61,10 @@ const SETTINGS = [
   'ssl',
   'timezone',
 ].map((name) => `/etc/${name}`);
-/** What interpreters and their libraries read of /etc. The pools of PHP-FPM are left out: they often hold credentials. */
+/**
+ * The parts of /etc that interpreters and their libraries read. PHP-FPM pools are omitted: they often hold
+ * credentials.
+ */
 const RUNTIME_SETTINGS = [
   ...['R', 'java', 'java-*', 'perl', 'python3*', 'matplotlibrc'],
   ...['php/*/{cli,mods-available}', 'php.{ini,d}', 'php*/{php.ini,conf.d}'],
@@ -81,7 +87,7 @@ export class Sandbox {
   #settingsVersion = '';
   readonly #filter: FilterFile | null;
   readonly #shown: readonly string[];
-  /** Directories in which programs are looked for: what lies in them is meant to be run. */
+  /** The directories of the search path. Any program in them may be run. */
   readonly #programs: ReadonlySet<string>;
   readonly #places: PrivatePlaces;
 
@@ -96,12 +102,12 @@ export class Sandbox {
     this.#options = options;
   }
 
-  /** What is to be its descriptor FILTER_DESCRIPTOR; null: nothing. */
+  /** Opens the filter, to be passed as FILTER_DESCRIPTOR. Null if there is no filter. */
   openFilter(): number | null {
     return this.#filter?.open() ?? null;
   }
 
-  /** What system calls go through; null: nothing. */
+  /** The seccomp filter, or null. */
   get filter(): Uint8Array | null {
     return this.#filter?.bytes ?? null;
   }
@@ -116,7 +122,7 @@ export class Sandbox {
     if (image !== undefined) {
       const { own, mountParents } = this.#own(directory, access, []);
       const system = showImage(image.root, image.workDirectory, network);
-      // Its few mounts are not worth a stage.
+      // An image has too few mounts to benefit from a mount template.
       return {
         shared: [],
         own: [...namespaces({ ...this.#options, network }), ...system, ...own],
@@ -149,7 +155,7 @@ export class Sandbox {
         ]),
         ...Object.entries(access.replaced ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
         ...scratch.options,
-        // So that nobody sees the names of other programs' directories.
+        // Cover the parent with a tmpfs, to hide the names of other runs' directories.
         ...['--tmpfs', this.#root, '--dir', directory, '--remount-ro', this.#root],
         ...['--bind', directory, directory],
         ...Object.entries(access.codeMounts ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
@@ -193,7 +199,10 @@ export class Sandbox {
     return wanted.filter((path) => !wanted.some((other) => other !== path && isInside(path, other)));
   }
 
-  /** All that is mounted for one program later finds its place here, because what holds these names is memory, and closed. */
+  /**
+   * The options common to many programs. They create the mount points for per-run mounts, since the root tmpfs is
+   * read-only afterwards.
+   */
   #shared(options: readonly string[], network: boolean): readonly string[] {
     const version = readSettingsVersion();
     if (version !== this.#settingsVersion) this.#sharedViews.clear();
@@ -215,9 +224,9 @@ export class Sandbox {
   }
 
   /**
-   * Whether a command that works in `directory` may name this program by its absolute path: a tenant chooses it, so
-   * that nothing may be shown for it that isn't open to everybody on the machine. What lies where the node looks for
-   * programs is the operator's choice. Reads the file system.
+   * Whether a run in `directory` may start this program by its absolute path. A tenant chooses the path, so it must
+   * not expose anything that is not accessible to all users of the machine. Programs in the search path are the
+   * operator's choice and always allowed. Reads the file system.
    */
   allows(program: string, directory: string): boolean {
     if (isInside(program, directory) || this.#programs.has(dirname(program))) return true;
@@ -228,7 +237,7 @@ export class Sandbox {
     return isOpen(program) && isOpen(resolveLinks(program));
   }
 
-  /** A program that is named by its path, or found in a directory whose installation could not be shown. */
+  /** Exposes a program that was named by its path, or found in a directory whose installation could not be exposed. */
   #showProgram(
     program: string,
     own: readonly string[],
@@ -295,7 +304,7 @@ function readSettingsVersion(): string {
   return ['/etc', '/etc/alternatives'].map((path) => orNull(() => lstatSync(path).mtimeMs)).join();
 }
 
-/** Most are links into /usr by now. */
+/** On current systems, most of these directories are links into /usr. */
 function showRootDirectory(path: string): string[] {
   const found = orNull(() => lstatSync(path));
   if (found === null) return [];
@@ -310,7 +319,7 @@ function makeParents(path: string): string[] {
   return parentsOf(path).flatMap((parent) => (parent === '/' ? [] : ['--dir', parent]));
 }
 
-/** Of all directories where programs are looked for, so that a script finds the interpreters that the node would. */
+/** Covers every directory of the search path, so that a script finds the same interpreters as the node. */
 function findInstallations(entries: readonly string[], places: PrivatePlaces): string[] {
   const found = new Set<string>();
   for (const entry of entries) {
@@ -321,7 +330,7 @@ function findInstallations(entries: readonly string[], places: PrivatePlaces): s
 }
 
 function findHomes(): string[] {
-  // Without the table of users, one's own is what matters most.
+  // If /etc/passwd is unreadable, the daemon's own home is still protected, which matters most.
   const users = orNull(() => readFileSync('/etc/passwd', 'utf8')) ?? '';
   const homes = users.split('\n').flatMap((line) => line.split(':')[5] ?? []);
   const own = (home: string) => home.startsWith('/') && dirname(home) !== home && !isSystemPath(home);
@@ -334,7 +343,7 @@ function resolveLinks(path: string): string {
   return orNull(() => realpathSync(path)) ?? path;
 }
 
-/** False also where this user may not look: what can't be read can't be shown. */
+/** Also false if the daemon cannot access the path, because it could not expose it then. */
 function exists(path: string): boolean {
   return orNull(() => accessSync(path)) !== null;
 }

@@ -1,4 +1,4 @@
-/** What runs without a sandbox may leave where everybody on the machine may write. */
+/** Removes what unsandboxed runs leave in world-writable directories and in System V IPC. */
 import { access, readFile } from 'node:fs/promises';
 import pMap from 'p-map';
 import { Mutex } from '../../lib/mutex.ts';
@@ -6,27 +6,27 @@ import { actAs, type Ids } from '../exec/act-as.ts';
 import { findOwners } from '../quota/disk-usage.ts';
 
 export const SHARED_DIRECTORIES = ['/tmp', '/var/tmp', '/dev/shm', '/dev/mqueue', '/run/lock'];
-/** Tables of System V IPC, the column of their ids, and the option of `ipcrm` that takes one (proc_sysvipc(5)). */
+/** Each System V IPC table, its id column, and the `ipcrm` option that takes such an id (proc_sysvipc(5)). */
 const IPC_TABLES = [
   ['shm', 'shmid', '-m'],
   ['msg', 'msqid', '-q'],
   ['sem', 'semid', '-s'],
 ] as const;
-/** Whoever wrote there is dead: it is only a matter of time. */
+/** The timeout of a helper. It is generous, because the user's processes are dead and cannot interfere. */
 const LIMIT_MS = 120_000;
 const USERS_AT_A_TIME = 4;
 
 export interface SharedPlacesDependencies {
   /** @default SHARED_DIRECTORIES */
   readonly places?: readonly string[];
-  /** @default by `find` */
+  /** @default runs `find` */
   readonly findOwners?: typeof findOwners;
 }
 
 export class SharedPlaces {
   readonly #places: readonly string[];
   readonly #findOwners: typeof findOwners;
-  /** Whom the next look is for. */
+  /** The uids that the next scan searches for. */
   readonly #asked = new Set<number>();
   #next: Promise<ReadonlySet<number>> | null = null;
   readonly #looks = new Mutex();
@@ -37,9 +37,9 @@ export class SharedPlaces {
   }
 
   /**
-   * Removes what belongs to these users, all of whose processes are dead. Resolves to those of whom something is left,
-   * be it for another's sake: what that one has left in their directories may have to go first.
-   * @throws when it can't be told
+   * Removes everything that these users own. All their processes must be dead. Resolves with the uids that still have
+   * leftovers, possibly because another user's files in their directories must be removed first.
+   * @throws if the directories cannot be scanned
    */
   async remove(users: readonly Ids[]): Promise<ReadonlySet<number>> {
     let left = await this.#ofWhom(users);
@@ -67,8 +67,9 @@ export class SharedPlaces {
   }
 
   /**
-   * By one look for all who ask before it begins, and one look at a time: what it takes is not theirs to waste, and
-   * others measure on this machine. Root only reads here: it would follow a name that a neighbour exchanges.
+   * Returns the users that still own files. Waiting callers share one scan, and scans run one at a time, because they
+   * are costly and disturb measurements on this machine. Root only reads here: if it removed files, another user could
+   * redirect it by swapping a path.
    */
   async #ofWhom(users: readonly Ids[]): Promise<readonly Ids[]> {
     for (const { uid } of users) this.#asked.add(uid);
@@ -99,27 +100,30 @@ export class SharedPlaces {
 }
 
 /**
- * With the user's rights only, and all of them: what others put into its directories, which they may no longer reach,
- * goes with these. Inside the directory that holds it, where no name of a parent can be exchanged.
+ * Removes the user's files with that user's privileges. That includes files that others put into its directories and
+ * may no longer be able to reach. `-execdir` runs in the containing directory, so no parent can be swapped for a link.
  */
 async function remove(user: Ids, places: readonly string[]): Promise<void> {
   await findAs(user, places, ['-prune', '-execdir', 'rm', '-rf', '--', '{}', '+']);
 }
 
-/** Before it goes into each. For others too, who couldn't get at what they left inside, and all else there is gone. */
+/**
+ * Makes each of the user's directories accessible before descending into it. Other users also get access, so that they
+ * can remove what they left inside. Everything else in there is already gone.
+ */
 async function open(user: Ids, places: readonly string[]): Promise<void> {
   const closed = ['-type', 'd', '!', '-perm', '-755'];
   await findAs(user, places, [...closed, '-execdir', 'chmod', 'u+rwx,go+rx', '{}', ';']);
 }
 
-/** What it says means nothing: it may not look everywhere. */
+/** Ignores the exit status of `find`, which fails on any directory that the user cannot read. */
 async function findAs(user: Ids, places: readonly string[], deeds: readonly string[]): Promise<void> {
   if (places.length === 0) return;
   const own = ['-xdev', '-mindepth', '1', '-uid', String(user.uid)];
   await actAs(user, ['find', ...places, ...own, ...deeds], { cwd: '/', timeoutMs: LIMIT_MS });
 }
 
-/** False when some is left. */
+/** Returns false if some IPC objects remain. */
 async function removeIpc(user: Ids): Promise<boolean> {
   const ipc = await findIpc(user.uid);
   return ipc.length === 0 || (await actAs(user, ['ipcrm', ...ipc], { cwd: '/', timeoutMs: LIMIT_MS })) === 0;

@@ -1,43 +1,43 @@
-/** What keeps a program from the machine, from the daemon and from other programs. */
+/** Types for isolating a program from the machine, the daemon and other programs. */
 
 import type { DirectoryEntry } from '../../launcher/frames.ts';
 import type { UidRange } from './uid-range.ts';
 
-/** A user of this machine, by number since names are looked up by programs that differ. */
+/** A user of this machine. The numeric ids are authoritative, because programs differ in how they resolve names. */
 export interface RunUser {
   readonly name: string;
   readonly uid: number;
   readonly gid: number;
 }
 
-/** Whom an attempt runs as, from before its directory is made until nothing of it is left. */
+/** The user of an attempt, held from before its directory is created until it is cleaned up. */
 export interface LentUser {
   readonly user: RunUser;
-  /** Whether nobody else has it, so that whatever it owns is of this attempt. */
+  /** Whether the user is exclusive, so that everything it owns belongs to this attempt. */
   readonly own: boolean;
   /**
-   * Sweeps what was left under a user of its own. Never rejects.
-   * @param isGone whether neither a process nor the directory of its run is left. @default it isn't known
+   * Releases the user, first removing its processes and files if it is exclusive. Never rejects.
+   * @param isGone whether the run's processes and directory are known to be gone; false by default
    */
   release(isGone?: boolean): Promise<void>;
 }
 
-/** Of one run; null: not limited. */
+/** The limits of one run. Null means unlimited. */
 export interface RunLimits {
   /** Memory in use by all processes of the run together. */
   readonly memoryBytes: number | null;
-  /** CPUs' worth of time, such as 1.5; only by control group. */
+  /** CPU time as a number of CPUs, such as 1.5. Only a cgroup can enforce it. */
   readonly cpus: number | null;
   /** Processes and threads. */
   readonly processes: number | null;
-  /** Of each process. */
+  /** Per process. */
   readonly openFiles: number | null;
-  /** Of each file that it writes; what it keeps in all is watched (`disk-watch.ts`). */
+  /** The size of each file that it writes. `disk-watch.ts` limits the total. */
   readonly fileBytes: number | null;
 }
 
 export interface IsolationOptions {
-  /** Name or number of one user for all; a range: each attempt has its own; null: the daemon's own user. */
+  /** The name or uid of one user for all runs, a range of per-run uids, or null for the daemon's user. */
   readonly runAs: string | UidRange | null;
   readonly sandbox: 'auto' | 'on' | 'off';
   /** Whether programs in the sandbox reach the network. */
@@ -53,13 +53,13 @@ export type BundleKind = keyof typeof MOUNT_POINTS;
 
 /** How the isolation of one run differs from the defaults of the node. */
 export interface RunAccess {
-  /** Directory of its secrets. */
+  /** The directory of its secrets. */
   secrets?: string;
   /** Its working directory, inside the run directory or its image. @default the run directory */
   cwd?: string;
-  /** Directories inside the run directory, by where it sees them, such as /tmp. */
+  /** Maps paths in the sandbox, such as /tmp, to directories inside the run directory. */
   scratch?: Readonly<Record<string, string>>;
-  /** Files that it sees in place of the node's, by path. */
+  /** Maps paths in the sandbox to files that replace the node's. */
   replaced?: Readonly<Record<string, string>>;
   /** The layout of the run directory, if the native launcher has to create it. */
   pending?: readonly DirectoryEntry[];
@@ -82,7 +82,7 @@ export interface RunAccess {
 
 export type IsolationErrorCode = 'USER' | 'SANDBOX' | 'WORK_DIRECTORY';
 
-/** What the operator asked for can't be had here; `message` says what to do. */
+/** The isolation that the operator requested is unavailable. `message` includes the remedy. */
 export class IsolationError extends Error {
   override readonly name = 'IsolationError';
   readonly code: IsolationErrorCode;
@@ -101,7 +101,7 @@ export const UNLIMITED: RunLimits = {
   fileBytes: null,
 };
 
-/** What the launcher does when nobody asks for more: the daemon's own user, without limits or sandbox. */
+/** The executor's default: the daemon's own user, without limits or a sandbox. */
 export const PLAIN: IsolationOptions = {
   runAs: null,
   sandbox: 'off',

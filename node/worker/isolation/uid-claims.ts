@@ -1,10 +1,10 @@
 /**
- * Which user ids runs have on this machine, across its daemons and their crashes. Each claim is a symbolic link, which
- * is created atomically. It is named by the id, and its target is `OWNER:DIRECTORY`: the socket that shows whether its
- * daemon is alive, and the directory of its run.
+ * Records which uids are in use by runs, across all daemons of this machine and across crashes. Each claim is a
+ * symbolic link, which is created atomically. Its name is the uid and its target is `OWNER:DIRECTORY`: the socket that
+ * shows whether its daemon is alive, and the directory of its run.
  *
- * A daemon removes its claim when nothing of the run is left. If it has died, another daemon sweeps and then removes
- * it, one daemon at a time. Older daemons wrote `PID:START_TICKS:BOOT_ID` as the owner, and leave newer claims alone.
+ * A daemon removes its claim when the run is cleaned up. If it has died, another daemon cleans up and removes the
+ * claim, under a lock. Older daemons wrote `PID:START_TICKS:BOOT_ID` as the owner, and leave newer claims alone.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { DirectoryFlock } from '../../os/flock.ts';
 import { announcePresence, isPresent } from '../../os/presence.ts';
 import { readBootId, readProcess } from '../../os/procfs.ts';
 
-/** Root's alone; kept over a restart of the machine, like the working directories that the links tell of. */
+/** Only root can access it. It survives a reboot, like the run directories that the claims refer to. */
 export const CLAIMS_DIRECTORY = '/var/lib/fsched/run-uids';
 
 const SOCKET_PREFIX = 'daemon-';
@@ -23,12 +23,11 @@ const TARGET = /^(daemon-\w+|\d+:\d+:[\w-]*):(\/.*)$/s;
 /** A new socket refuses connections for a moment, between bind(2) and listen(2). */
 const NEW_SOCKET_MS = 60_000;
 
-/** What a dead daemon left under a user id. */
+/** A uid and the directory of its run, which must be cleaned up before the uid is reused. */
 export interface Orphan {
   readonly uid: number;
-  /** The working directory of its run. */
   readonly directory: string;
-  /** Whether neither a process nor that directory is left. @default it isn't known */
+  /** Whether its processes and directory are known to be gone. @default false */
   readonly isGone?: boolean;
 }
 
@@ -36,10 +35,10 @@ export class UidClaims {
   readonly #directory: string;
   readonly #searchPath: string;
   readonly #owner = `${SOCKET_PREFIX}${randomBytes(8).toString('hex')}`;
-  /** From the first claim on. */
+  /** The liveness socket, which is created with the first claim. */
   #presence: Promise<void> | null = null;
   #leave: (() => void) | null = null;
-  /** Including those that are being made. */
+  /** The number of claims, including those being made. */
   #held = 0;
   #isClosed = false;
 
@@ -48,11 +47,11 @@ export class UidClaims {
     this.#searchPath = options.searchPath;
   }
 
-  /** False when a run of another daemon has it, or has left something under it. Throws when the disk refuses. */
+  /** Returns false if another daemon's run holds the uid or has leftovers under it. Throws on disk errors. */
   async claim({ uid, directory }: Orphan): Promise<boolean> {
     this.#held++;
     try {
-      // Somebody may have emptied the directory. Without the socket, other daemons would kill this run.
+      // The directory may have been emptied. Without the socket, other daemons would kill this run.
       if (this.#leave !== null && !existsSync(this.#pathOf(this.#owner))) this.#dropPresence();
       this.#presence ??= this.#announce();
       await this.#presence;
@@ -66,7 +65,7 @@ export class UidClaims {
     }
   }
 
-  /** Of a claim of this daemon. On a busy disk it may take milliseconds. */
+  /** Removes one of this daemon's claims. This can take milliseconds on a busy disk. */
   async withdraw(uid: number): Promise<void> {
     await unlink(this.#pathOf(uid));
     this.#held--;
@@ -80,8 +79,8 @@ export class UidClaims {
   }
 
   /**
-   * Withdraws the claims of daemons that are dead and of whom, as `sweep` says, nothing is left. Resolves to the others.
-   * @throws FlockError when daemons can't take turns at it here, or one takes too long
+   * Sweeps the claims of dead daemons and removes those that `sweep` returns as clean. Resolves with the others.
+   * @throws FlockError if locking is unavailable here, or another daemon holds the lock for too long
    */
   async recover(
     sweep: (orphans: readonly Orphan[]) => Promise<readonly Orphan[]>,
@@ -90,7 +89,7 @@ export class UidClaims {
     if ((await this.#orphans()).length === 0) return [];
     await using lock = new DirectoryFlock({ directory: this.#directory, searchPath: this.#searchPath });
     await lock.acquire();
-    // Looked up again: another may have been at it, and somebody may have claimed the same id since.
+    // List them again under the lock: another daemon may have swept them, and a uid may have been claimed again.
     const orphans = await this.#orphans();
     const swept = new Set(await sweep(orphans));
     for (const { uid } of swept) await unlink(this.#pathOf(uid));

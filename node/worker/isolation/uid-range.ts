@@ -1,21 +1,22 @@
-/** Ranges of user ids that runs have as their own, and who else has ids there. Pure. */
+/** Ranges of per-run uids, and their conflicts with existing ids. Pure. */
 
-/** From `first` to `last`, both of them too; a group of the same number goes with each user. */
+/** An inclusive range. Each uid has a gid with the same number. */
 export interface UidRange {
   readonly first: number;
   readonly last: number;
 }
 
 /**
- * Nobody's: above the users of people (to 60000, login.defs), systemd's homes (to 60513) and greeters (to 60705), below
- * its dynamic users (from 61184) and what Debian hands out one by one (from 64000). Containers and sub-ids begin at
- * 65536 and 100000; and the 65,536 ids that a container usually has include these.
+ * An unassigned range. It is above regular users (up to 60000, login.defs) and systemd's homed users (up to 60513) and
+ * greeters (up to 60705). It is below systemd's dynamic users (from 61184), Debian's individually assigned ids (from
+ * 64000), container ranges (from 65536) and subordinate ids (from 100000). It also fits within the 65,536 ids that a
+ * container usually has.
  */
 export const DEFAULT_RUN_UIDS: UidRange = { first: 60_800, last: 61_183 };
 
 export const formatUidRange = ({ first, last }: UidRange): string => `${first}-${last}`;
 
-/** The tables of users and groups, and those of sub-ids, as text; empty for one that there isn't. */
+/** The text of the user, group and subordinate id databases. A missing one is empty. */
 export interface IdTables {
   /** Lines of passwd(5). */
   readonly users: string;
@@ -25,7 +26,7 @@ export interface IdTables {
   readonly subIds: string;
 }
 
-/** Who has ids in the range already, for a sentence; null: nobody. */
+/** Describes the first user, group or subordinate range that overlaps the range. Null if there is none. */
 export function findTaken(range: UidRange, { users, groups, subIds }: IdTables): string | null {
   const named = (what: string, table: string) =>
     table.split('\n').flatMap((line) => {
@@ -45,7 +46,7 @@ const isNumber = (text: string): boolean => /^\d+$/.test(text);
 const overlaps = (range: UidRange, first: number, count: number): boolean =>
   first <= range.last && first + count - 1 >= range.first;
 
-/** Ids that nobody has now. The one that was given back the longest ago is taken first. */
+/** The free uids. The one that was released longest ago is taken first. */
 export class UidPool {
   readonly #free: number[];
 

@@ -1,6 +1,6 @@
 /**
- * What runs leave under users of their own: processes, working directories, secrets, System V IPC, and files in
- * directories that everybody may write.
+ * Cleans up what runs leave under per-run users: processes, run directories, secrets, System V IPC objects, and files
+ * in world-writable directories.
  */
 
 import pMap from 'p-map';
@@ -12,8 +12,8 @@ import { SharedPlaces } from './shared-places.ts';
 import type { Orphan } from './uid-claims.ts';
 
 /**
- * Resolves to those of whom nothing is left; never rejects.
- * @param shared whether they reached what everybody on the machine may write
+ * Resolves with the users that are now clean. Never rejects.
+ * @param shared whether the runs could write to the machine's world-writable directories
  */
 export type UserSweep = (orphans: readonly Orphan[], shared: boolean) => Promise<readonly Orphan[]>;
 
@@ -22,7 +22,7 @@ const AT_A_TIME = 4;
 export function userSweep(dependencies: { readonly clock: Clock; readonly logger: Logger }): UserSweep {
   const { logger } = dependencies;
   const places = new SharedPlaces();
-  /** Those for whom `task` succeeds. */
+  /** Returns the orphans for which `task` succeeds. */
   const each = async (orphans: readonly Orphan[], task: (orphan: Orphan) => Promise<boolean>) => {
     const done = new Set<Orphan>();
     await pMap(
@@ -39,7 +39,7 @@ export function userSweep(dependencies: { readonly clock: Clock; readonly logger
     return orphans.filter((orphan) => done.has(orphan));
   };
   return async (orphans, shared) => {
-    // All of them first: one that lives might hinder what removes the files of its user.
+    // Kill all processes first, because a survivor could interfere with the removal of files.
     const dead = await each(
       orphans,
       async ({ uid, isGone }) => isGone === true || killUser({ uid, gid: uid }, dependencies),

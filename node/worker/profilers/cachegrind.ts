@@ -1,10 +1,10 @@
 /**
- * Valgrind's simulated cache (Cachegrind manual, valgrind.org/docs/manual/cg-manual.html): k ways are `--LL` of k times
- * the way size with k-fold associativity, so the number of sets stays, which is what a capacity mask of k ways does.
- * Deterministic, and it needs no cache allocation; 30 to 100 times slower than the program alone.
+ * Profiles with Valgrind's simulated cache (valgrind.org/docs/manual/cg-manual.html). For k ways, `--LL` gets k times
+ * the way size and an associativity of k. That keeps the number of sets constant, as a capacity mask of k ways does.
+ * It is deterministic and needs no cache allocation hardware, but runs 30 to 100 times slower than the program alone.
  *
- * Processes that the program starts are measured too, each in a cache of its own, and added up. A process that forks
- * hands its counts on to the child, where they count again.
+ * Child processes are measured too, each with its own simulated cache, and their counts are summed. A forked child
+ * inherits its parent's counts, so those are counted twice.
  */
 
 import { execFile } from 'node:child_process';
@@ -31,10 +31,10 @@ import { readEnds } from './read-ends.ts';
 import type { Instrument, Profiler } from './types.ts';
 import { findValgrind } from './valgrind.ts';
 
-/** In the working directory of the program. */
+/** The directory for Valgrind's files, inside the run directory. */
 const FOLDER = '.fsched-cachegrind';
 const TRIAL_LIMIT_MS = 10_000;
-/** More processes than these are not one function. */
+/** Bounds the work of collecting. Each process writes two files, and no real function starts that many. */
 const MAX_FILES = 20_000;
 
 export class CachegrindProfiler implements Profiler {
@@ -44,7 +44,7 @@ export class CachegrindProfiler implements Profiler {
   #valgrind: string | null = null;
   #onePass: Promise<Outcome<OnePassTool, string>> | null = null;
 
-  /** @param options.toolFolder where the tool is made that needs one execution for a whole curve; null: nowhere */
+  /** @param options.toolFolder where to build the one-pass tool; without it, that tool is not used */
   constructor(options: { readonly searchPath: string; readonly toolFolder?: string }) {
     this.#searchPath = options.searchPath;
     this.#toolFolder = options.toolFolder ?? null;
@@ -55,7 +55,7 @@ export class CachegrindProfiler implements Profiler {
     if (valgrind === null)
       return fail('valgrind is not installed: install the package valgrind and start the node again');
     const works = await new Promise<boolean>((resolve) => {
-      // The help of the tool proves that the tool is there; a trial of the simulation would slow every start down.
+      // Its help text proves that the tool is installed. A trial simulation would slow down every start of the node.
       const args = ['--command-line-only=yes', '--tool=cachegrind', '--help'];
       execFile(valgrind, args, { timeout: TRIAL_LIMIT_MS }, (error) => resolve(error === null));
     });
@@ -71,7 +71,10 @@ export class CachegrindProfiler implements Profiler {
     return new OnePassInstrument(measure, { tool, substitute: single });
   }
 
-  /** Made when it is needed for the first time, which takes a second. What it lacks may be installed meanwhile. */
+  /**
+   * Builds the tool on first use, which takes a second. A failure is not cached, as missing packages may be installed
+   * later.
+   */
   async #findOnePass(): Promise<Outcome<OnePassTool, string>> {
     if (this.#valgrind === null || this.#toolFolder === null) return fail('valgrind is not installed');
     const found = await findOnePass(this.#valgrind, this.#toolFolder);
@@ -100,7 +103,7 @@ class CachegrindInstrument implements Instrument {
   ): Promise<readonly [string, ...string[]]> {
     const folder = join(directory, FOLDER);
     await mkdir(folder, { mode: 0o700 });
-    // Valgrind writes as the program does. What the program makes of the folder is its own, too, and swept as such.
+    // Valgrind writes as the program's user. With that owner, the cleanup also finds the directory if it is moved.
     if (owner !== null) await chown(folder, owner.uid, owner.gid);
     return [
       this.#valgrind,
@@ -112,14 +115,16 @@ class CachegrindInstrument implements Instrument {
       `--LL=${this.#cache.bytes},${this.#cache.ways},64`,
       '--trace-children=yes',
       '--vgdb=no',
-      // What valgrind itself has to say must not get into the program's standard error.
+      // Keep Valgrind's own messages out of the program's standard error.
       `--log-file=${verbatim(folder)}/%p.log`,
       `--cachegrind-out-file=${verbatim(folder)}/%p.out`,
       ...command,
     ];
   }
 
-  /** The program could write all of this: nothing is followed, waited for or read beyond its ends. */
+  /**
+   * The program can tamper with these files, so this follows no links, never blocks, and reads only each file's ends.
+   */
   async collect(directory: string): Promise<void> {
     try {
       await using folder = await open(
@@ -132,7 +137,7 @@ class CachegrindInstrument implements Instrument {
         if (names.push(name) > MAX_FILES) throw new Error(`it started more than ${MAX_FILES / 2} processes`);
       }
       const summaries: CachegrindSummary[] = [];
-      // One after the other: a script may have started thousands of processes.
+      // Read one at a time, because a script may have started thousands of processes.
       for (const name of names.filter((each) => each.endsWith('.out'))) {
         const ends = await readEnds(join(inside, name));
         const summary = ends && parseSummary(ends);
@@ -167,7 +172,7 @@ class CachegrindInstrument implements Instrument {
   }
 }
 
-/** The last thing that valgrind said, without its `==PID==`. */
+/** Returns the last line of Valgrind's log, without its `==PID==` prefix. */
 function complaintOf(log: string): string | null {
   const lines = log.split('\n').map((line) => line.replace(/^(==|--)\d+(==|--)\s*/, '').trim());
   const last = lines.findLast((line) => line !== '');

@@ -1,6 +1,7 @@
 /**
- * The curve of cachegrind's cache over all numbers of ways by one execution, with valgrind's tool of our own
- * (`predictor/onepass/`). It takes as long as one execution by cachegrind, which stands in for it where it can't be had.
+ * Measures Cachegrind's results for every number of ways in one execution, with our own Valgrind tool
+ * (`predictor/onepass/`). That takes as long as one Cachegrind execution. Cachegrind is the fallback if the tool is
+ * unavailable.
  */
 
 import { constants, copyFile, lchown, mkdir, open, rm, symlink } from 'node:fs/promises';
@@ -24,14 +25,14 @@ import { countsFileOf, type Owner } from '../workspace/work-directory.ts';
 import type { Instrument } from './types.ts';
 import { ENV, repeatVariable, withoutBackgroundJit } from './warm-calls.ts';
 
-/** In the working directory of the program, which can't look into that of the node. */
+/** The tool is copied here, inside the run directory, because the program cannot access the node's directory. */
 const FOLDER = '.fsched-onepass';
-/** Of the program that the launcher starts. */
+/** The descriptor at which the launcher passes the counts file. */
 const COUNTS_FD = 4;
 
 export interface OnePassDependencies {
   readonly tool: () => Promise<Outcome<OnePassTool, string>>;
-  /** Measures one number of ways. */
+  /** The fallback, which measures a single number of ways. */
   readonly substitute: Instrument;
 }
 
@@ -66,7 +67,7 @@ export class OnePassInstrument implements Instrument {
       copyFile(program, copy, constants.COPYFILE_FICLONE),
       ...links.map(({ path, link }) => symlink(path, link)),
     ]);
-    // What the program makes of all this is its own, too, and swept as such.
+    // The program's user must own these, so that the cleanup finds them even if they are moved.
     if (owner !== null)
       for (const each of [copy, ...links.map(({ link }) => link), folder])
         await lchown(each, owner.uid, owner.gid);
@@ -121,7 +122,7 @@ export class OnePassInstrument implements Instrument {
     return estimate(all.map((counts) => this.#summaryOf([counts], ways)));
   }
 
-  /** Of the programs that one process was, by the name of the longest. */
+  /** Sums the programs that one process executed, and names the result after the one with the most instructions. */
   #summaryOf(programs: readonly ProcessCounts[], ways: number) {
     const sum = (count: (counts: ProcessCounts) => number): number =>
       programs.reduce((total, each) => total + count(each), 0);

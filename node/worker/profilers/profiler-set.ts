@@ -1,4 +1,4 @@
-/** What a node can measure by. */
+/** The profilers that are available on this node. */
 
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Measure, PROFILERS, type ProfilerName } from '../../../protocols/schema/task.ts';
@@ -17,7 +17,7 @@ export class ProfilerSet {
     this.#logger = dependencies.logger;
   }
 
-  /** Finds out what works here. */
+  /** Detects which profilers work here. */
   async start(): Promise<void> {
     const verdicts = await Promise.all(
       this.#profilers.map(async (profiler) => ({ profiler, verdict: await profiler.available() })),
@@ -30,12 +30,12 @@ export class ProfilerSet {
       this.#logger.debug({ profiler, reason }, 'no such profiler');
   }
 
-  /** The best first. */
+  /** The names of the usable profilers, best first. */
   names(): ProfilerName[] {
     return PROFILERS.filter((name) => this.#usable.some((profiler) => profiler.name === name));
   }
 
-  /** Failure: a sentence. */
+  /** A failure says why the profiler is unavailable. */
   instrument(measure: Measure): Outcome<Instrument, string> {
     const profiler = this.#usable.find(({ name }) => name === measure.profiler);
     if (profiler !== undefined) return succeed(profiler.instrument(measure));
@@ -51,14 +51,14 @@ const stopwatch: Instrument = {
   reading: (executionTimeNs) => succeed({ seconds: executionTimeNs / 1e9, counts: null, processes: null }),
 };
 
-/** Times programs on the machine as it is. Nobody holds the ways of others off, so it says nothing about cache. */
+/** Measures wall-clock time without a cache partition, so it shows nothing about sensitivity to the cache. */
 export const wallclockProfiler: Profiler = {
   name: 'wallclock',
   available: async () => succeed(undefined),
   instrument: () => stopwatch,
 };
 
-/** Times programs inside their partitions, so it is there only where partitions are held. */
+/** Times programs inside their partitions. It is available only on nodes that enforce partitions. */
 export const resctrlProfiler = (options: { readonly enforces: () => boolean }): Profiler => ({
   name: 'resctrl',
   available: async () =>

@@ -3,7 +3,7 @@ import { constants, type FileHandle, open } from 'node:fs/promises';
 
 const END_BYTES = 1024;
 
-/** Null for what is no ordinary file of this folder alone, such as a link or a FIFO. */
+/** Null unless the path is a regular file with a single link, so symbolic links, hard links and FIFOs are rejected. */
 export async function readEnds(
   path: string,
 ): Promise<{ readonly head: string; readonly tail: string } | null> {

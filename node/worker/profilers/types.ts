@@ -1,22 +1,22 @@
 /**
- * Profilers: instruments that time a program with so many ways of last-level cache.
+ * A profiler measures a program's execution time with a given number of last-level cache ways.
  *
- * instrument   one profiler set up for one execution
- * reading      what an instrument says once the program is over
+ * - An instrument is a profiler set up for one execution.
+ * - A reading is an instrument's result after the program has exited.
  */
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure, ProfilerName } from '../../../protocols/schema/task.ts';
 import type { Owner } from '../workspace/work-directory.ts';
 
-/** Used for one execution, in the order of its methods. */
+/** Measures one execution. Its methods are called in the order in which they are declared. */
 export interface Instrument {
   /**
-   * The argument vector that starts `command` under measurement.
+   * Returns the argument vector that runs `command` under measurement.
    * @param command an absolute path and its arguments
-   * @param directory the program's working directory; the instrument may keep files there
-   * @param owner whom these must belong to, so that whoever sweeps after the program finds them wherever it puts them
-   * @param hasCountsFile whether descriptor 4 of the program will be `countsFileOf(directory)` @default false
+   * @param directory the run directory, in which the instrument may store files
+   * @param owner must own those files, so that the cleanup finds them wherever the program moves them
+   * @param hasCountsFile whether the program's descriptor 4 will be `countsFileOf(directory)`; false by default
    */
   wrap(
     command: readonly [string, ...string[]],
@@ -26,13 +26,13 @@ export interface Instrument {
   ): Promise<readonly [string, ...string[]]>;
   /** Called when no process is left, before the working directory is removed. Never rejects. */
   collect(directory: string): Promise<void>;
-  /** Failure: a sentence that says why nothing was measured. */
+  /** A failure says why nothing was measured. */
   reading(executionTimeNs: number): Outcome<Measurement, string>;
 }
 
 export interface Profiler {
   readonly name: ProfilerName;
-  /** Failure: a sentence that says why not here, and what to do. */
+  /** A failure says why the profiler is unavailable here, and how to fix that. */
   available(): Promise<Outcome<void, string>>;
   instrument(measure: Measure): Instrument;
 }

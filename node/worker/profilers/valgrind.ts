@@ -2,9 +2,8 @@ import { realpath } from 'node:fs/promises';
 import { resolveProgram } from '../command.ts';
 
 /**
- * Valgrind itself, whatever links lead to it: its wrapper and what its tools are made of lie beside it, not beside them.
- *
- * @returns its path; null: it isn't installed
+ * Returns the real path of Valgrind, or null if it is not installed. Links are resolved, because its wrapper and the
+ * libraries for building tools are found relative to the real file.
  */
 export async function findValgrind(searchPath: string): Promise<string | null> {
   const found = await resolveProgram('valgrind', searchPath, '/');

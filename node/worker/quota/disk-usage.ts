@@ -1,7 +1,7 @@
 /**
- * What programs keep on disk, counted by `find` (findutils): another process, so that the event loop only adds up, and
- * one that goes from directory to directory by descriptors and follows no link, however deep the tree and whatever the
- * program exchanges meanwhile.
+ * Measures the disk use of programs with `find` (findutils). It is a separate process, so the event loop only adds up
+ * numbers. It walks by descriptor and follows no links, so it is safe at any depth, even while the program changes the
+ * tree.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,25 +13,25 @@ import { USUAL_PATH } from '../../os/search-path.ts';
 import { startProcess } from '../../os/start-process.ts';
 
 export interface DiskUsage {
-  /** In blocks that are taken: a sparse file counts for what is in it, one with several names once. */
+  /** Allocated blocks, in bytes. The holes of a sparse file do not count, and a file with hard links counts once. */
   readonly bytes: number;
-  /** Names of files, directories and whatever else has an inode: one with several names counts with each. */
+  /** Directory entries of any type. Each hard link counts separately. */
   readonly files: number;
 }
 
 export interface Count extends DiskUsage {
-  /** False: it was not counted to its end, and there may be more. */
+  /** False if the count was cut short, so that the real usage may be higher. */
   readonly isWhole: boolean;
 }
 
-/** Where a count ends, whatever there is still to count: programs can make it as long as they like. */
+/** Limits on one count, because a program can make counting arbitrarily slow. */
 export interface Bounds {
-  /** Names; null: as many as there are. */
+  /** The maximum number of entries, or null for no limit. */
   readonly files: number | null;
   readonly ms: number;
 }
 
-/** A user and the name that its files are to be counted for. */
+/** A uid, and the name of the run that its files are charged to. */
 export interface Person {
   readonly uid: number;
   readonly name: string;
@@ -39,22 +39,23 @@ export interface Person {
 
 const BLOCK_BYTES = 512;
 const TRIAL_MS = 60_000;
-/** Who is stopped waits for no more than this. */
+/** The timeout of `findOwners`, in case its process is stopped. */
 const OWNERS_LIMIT_MS = 120_000;
 /** `spawn` blocks until the child has executed, which is slow on a busy machine: one per turn of the event loop. */
 const spawning = new Mutex();
 
-/** Whether there is a `find` that can count; busybox has one that can't. */
+/** Whether `find` supports the options that are needed. The BusyBox version does not. */
 export async function canMeasure(): Promise<boolean> {
   let lines = 0;
   const args = ['/', '-maxdepth', '0', '-printf', '%b %i %D %U\\n'];
   return (await find('/', args, () => ++lines <= 1, TRIAL_MS)) === 'whole' && lines === 1;
 }
 
-/** Of the directory `name` in `root`; null when nothing could be counted. */
+/** Measures the directory `name` in `root`. Null if `find` could not be run. */
 export async function measureTree(root: string, name: string, bounds: Bounds): Promise<Count | null> {
   const sum = new Sum();
-  // Root may look everywhere. Who isn't root gives himself back what a program took away: it is the same user.
+  // Root can read everything. Any other daemon shares the program's user, so it restores permissions that were
+  // removed.
   const reopen =
     process.geteuid?.() === 0
       ? []
@@ -90,8 +91,8 @@ export async function measureTree(root: string, name: string, bounds: Bounds): P
 }
 
 /**
- * What processes hold open or mapped although it has no name any more, on the file systems of numbers `devices`. Only
- * root is shown what hangs in a mapping alone; what is under way through a socket nobody is.
+ * Measures the deleted files that processes still have open or mapped, on the file systems in `devices`. Only root can
+ * see files that are mapped but not open. Descriptors in transit through a socket are invisible to everyone.
  */
 export async function measureUnlinked(
   pids: readonly number[],
@@ -119,7 +120,7 @@ export async function measureUnlinked(
   );
 }
 
-/** What belongs to each of these users in a place where everybody may write; null when nothing could be counted. */
+/** Measures the files of each user in a world-writable directory. Null if `find` could not be run. */
 export async function measureShared(
   place: string,
   people: readonly Person[],
@@ -149,8 +150,8 @@ export async function measureShared(
 }
 
 /**
- * Which of the users own anything in these places, which are there and none of theirs, by one look for all; null when it
- * could not be told.
+ * Finds in one scan which of the users own anything in these directories. The directories must exist and must not
+ * belong to those users. Null if the scan failed.
  */
 export async function findOwners(
   places: readonly string[],
@@ -160,14 +161,14 @@ export async function findOwners(
   if (first === undefined || uids.length === 0) return new Set();
   const owners = new Set<number>();
   const theirs = uids.flatMap((uid) => ['-o', '-uid', String(uid)]);
-  // A `find` that can't print like this says nothing of the first place either.
+  // Also print the first directory itself, so that empty output reveals a `find` without `-printf`.
   const args = [...places, '-xdev', '(', '-path', first, ...theirs, ')', '-printf', '%U\\n'];
   const note = (line: string): boolean => {
     owners.add(Number(line));
     return true;
   };
-  // Where programs come and go one look follows the other, and only users that are free again wait for them. Before the
-  // node they would cost it its heartbeats.
+  // Use normal priority. With many short runs these scans run back to back, and at a higher priority they would delay
+  // the node's heartbeats. Only the reuse of uids waits for them.
   const ending = await find('/', args, note, OWNERS_LIMIT_MS, constants.priority.PRIORITY_NORMAL);
   return ending === 'whole' && owners.size > 0 ? owners : null;
 }
@@ -179,7 +180,7 @@ class Sum {
   files = 0;
   readonly #seen = new Set<string>();
 
-  /** @param inode given when it may come again under another name: its blocks count once */
+  /** @param inode given if the file may appear again under another name, so that its blocks count once */
   add(blocks: number, inode: string | undefined): void {
     if (!Number.isSafeInteger(blocks)) return;
     this.files += 1;
@@ -198,12 +199,12 @@ class Sum {
   }
 }
 
-/** Cut: it was killed, and what it had told till then is less than there is. Failed: it could not be run. */
+/** `cut` means that `find` was killed and its output is incomplete. `failed` means that it could not be run. */
 type Ending = 'whole' | 'cut' | 'failed';
 
 /**
- * What vanishes meanwhile is no matter.
- * @param onLine false: that is enough
+ * Runs `find`. Files that vanish during the walk are not an error.
+ * @param onLine returns false to stop the walk
  */
 async function find(
   cwd: string,
@@ -225,11 +226,11 @@ async function find(
   if (!started.ok) return 'failed';
   const child = started.value;
   const closed = once(child, 'close');
-  // As a rule before the programs that it counts: hundreds of their processes must not hold it up. Only root may.
+  // By default it outranks the programs that it measures, which may have hundreds of processes. This needs root.
   orNull(() => setPriority(child.pid, priority));
   let rest = '';
   let isEnough = false;
-  // No name that a program gave is printed, so that each line is whole and short.
+  // File names are never printed, so a program cannot split or lengthen a line.
   child.stdout.setEncoding('latin1').on('data', (chunk: string) => {
     const lines = (rest + chunk).split('\n');
     rest = lines.pop() ?? '';

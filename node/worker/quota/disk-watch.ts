@@ -1,12 +1,15 @@
 /**
- * Holds runs to what they may keep on disk, and keeps them from filling it. There is no quota that every file system
- * has and a daemon without native code can set, so it watches: what is free is asked for several times a second, which
- * costs next to nothing, and what runs keep is counted when enough of it has gone, or time has. A run may exceed its
- * limit by what it writes within a look and a count; a single file is held to the limit by the kernel (RLIMIT_FSIZE).
- * Each is counted by itself, and one that makes its count last is ended: it would be watched by nobody. Below the
- * reserve of the node the runs that still grow are ended, the largest first, by what is known of them at each look; and
- * when the disk fills on though none is seen to grow, one after the other all the same: a program may know a way to
- * write that isn't counted, and the log of the node must not wait for it.
+ * Enforces the disk limits of runs, and keeps them from filling the disk.
+ *
+ * No quota mechanism works on every file system without native code, so this polls. It reads the free space several
+ * times a second, which is cheap, and counts each run's usage when enough space has been consumed or enough time has
+ * passed. A run can exceed its limit by what it writes during one poll and one count. The kernel limits the size of a
+ * single file (RLIMIT_FSIZE). Runs are counted separately, and a run whose count keeps timing out is killed, because
+ * it would otherwise be unchecked.
+ *
+ * When free space falls below the node's reserve, runs that are still growing are killed, largest first, based on
+ * their latest counts. If the disk keeps filling although no run is seen to grow, runs are killed one at a time
+ * anyway: a program may write in a way that is not counted, and the Raft log must not run out of space.
  */
 import { basename, dirname } from 'node:path';
 import type { DiskReserve } from '../../disk/reserve.ts';
@@ -18,34 +21,33 @@ import { type MeasuredRun, RunCensus, type RunUsage } from './run-usage.ts';
 import { SharedCensus } from './shared-usage.ts';
 
 export interface DiskLimits {
-  /** Null: not limited. */
+  /** Null means unlimited. */
   readonly bytes: number | null;
-  /** Files and directories; null: not limited. */
+  /** Files and directories. Null means unlimited. */
   readonly files: number | null;
 }
 
-/** What is known of one run. */
 export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
-  /** Its working directory. */
+  /** Its run directory. */
   readonly directory: string;
-  /** What the node itself put there. */
+  /** The bytes that the node itself put there. */
   readonly startBytes: number;
   /** Whether it is a pre-warmed process that has no run yet. */
   readonly isIdle?: (() => boolean) | undefined;
-  /** Ends the run; called once, with the reason. */
+  /** Kills the run. It is called once, with the reason. */
   readonly end: (why: string) => void;
 }
 
 export interface DiskWatchDependencies {
   readonly reserve: Pick<DiskReserve, 'look' | 'room'>;
   readonly readSpace: ReadSpace;
-  /** @default a census of this machine */
+  /** @default measures the runs on this machine */
   readonly measure?: RunCensus['measure'];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** What was free, and when (monotonic). */
+/** The free space at one monotonic time. */
 interface Reading {
   readonly freeBytes: number;
   readonly freeFiles: number;
@@ -53,45 +55,47 @@ interface Reading {
 }
 
 const LOOK_MS = 250;
-/** What a run keeps is counted at least so often, in case that others freed what it took. */
+/** Runs are counted at least this often, because space freed by others can hide what a run consumed. */
 const COUNT_MS = 10_000;
-/** The same for idle processes. They are stopped, but could have left a child that writes. */
+/** The count interval for idle processes. They are stopped, but could have left a child that writes. */
 const IDLE_COUNT_MS = 300_000;
-/** A count starts two processes for each run, so with more runs than this they take turns, unless the disk fills. */
+/** A count starts two processes per run. With more runs than this, they take turns unless the disk is filling up. */
 const RUNS_PER_ROUND = 16;
-/** Counting costs more than it is worth for less than this. */
+/** A smaller drop in free space does not justify a count. */
 const LEAST_STEP = { bytes: 16 * 1024 ** 2, files: 4_096 };
-/** A run that keeps no more than this beyond what it kept while there was room isn't what fills the disk. */
+/** A run counts as growing once it uses this much more than before the disk became low. */
 const GROWTH_BYTES = 1024 ** 2;
-/** And this much it may write: to files that it deletes, or, without a sandbox, elsewhere. */
+/**
+ * It also counts as growing after writing this much, to deleted files or, without a sandbox, outside its directory.
+ */
 const WRITTEN_BYTES = 16 * 1024 ** 2;
-/** A new file takes room, too, even an empty one. */
+/** It also counts as growing after creating this many files, because even empty files take space. */
 const GROWTH_FILES = 256;
-/** The disk fills on when so much goes within `FALLING_MS` below the reserve; the log itself takes less. */
+/** A low disk is still filling if it loses this much within `FALLING_MS`. The Raft log alone writes less. */
 const FALLING_BYTES = 16 * 1024 ** 2;
 const FALLING_MS = 10_000;
-/** Less than this is nothing: the log can't go on. */
+/** Below this the disk counts as full, because the Raft log cannot continue. */
 const NOTHING_BYTES = 1024 ** 2;
-/** So many counts of a run may be cut, one after the other: the machine may have been busy. */
+/** A run is killed after this many consecutive incomplete counts. A single one may be due to a busy machine. */
 const CUTS = 2;
-/** So long the end of one run is waited for before the next is ended. */
+/** How long to wait for a killed run to free its space before killing the next. */
 const ENDING_MS = 2_000;
 
 interface Entry {
   readonly run: WatchedRun;
   readonly name: string;
   usage: RunUsage;
-  /** When there was still room. */
+  /** Its last usage before the disk became low. */
   calm: RunUsage;
-  /** Since when (monotonic) it is being counted; null: it isn't. */
+  /** The monotonic start time of the count in progress, or null. */
   countedSinceMs: number | null;
-  /** When (monotonic) it was last counted, or first watched. */
+  /** The monotonic time of its last count, or of when it was first watched. */
   countedAtMs: number;
-  /** Counts that were cut, one after the other, up to the last. */
+  /** How many of its latest counts in a row were incomplete. */
   cuts: number;
-  /** Whether the last count could not even be begun. */
+  /** Whether the last count could not be started. */
   isUnknown: boolean;
-  /** When (monotonic) it was ended; null: it goes on. */
+  /** The monotonic time when it was killed, or null. */
   endedAtMs: number | null;
 }
 
@@ -102,9 +106,9 @@ export class DiskWatch {
   readonly #entries = new Set<Entry>();
   #stop: Cancel | null = null;
   #looking: Promise<void> | null = null;
-  /** At the last count of all runs, but with the time of the last count of any. */
+  /** The free space at the last count of all runs, with the time of the last count of any run. */
   #counted: Reading | null = null;
-  /** While the disk is nearly full: since when it is looked whether it fills on, and the last look. */
+  /** While the disk is low: the reading against which further filling is measured, and the latest reading. */
   #low: { since: Reading; now: Reading } | null = null;
 
   constructor(limits: DiskLimits, dependencies: DiskWatchDependencies) {
@@ -125,14 +129,14 @@ export class DiskWatch {
     this.#deps = { measure: census.measure.bind(census), ...dependencies };
   }
 
-  /** What its operator must know; null: nothing. */
+  /** A health warning for the operator, or null. */
   get trouble(): string | null {
     const unknown = [...this.#entries].filter(({ isUnknown }) => isUnknown).length;
     if (unknown === 0) return this.#shared.trouble;
     return `the disk usage of ${unknown} runs can't be counted, since find can't be started: check whether processes, descriptors or memory have run out`;
   }
 
-  /** Until it is cancelled, when nothing of the run is left. */
+  /** Watches a run. Call the result once the run is cleaned up. */
   watch(run: WatchedRun): Cancel {
     const usage = { bytes: run.startBytes, files: 1, writtenBytes: 0, isWhole: true };
     const entry: Entry = {
@@ -159,7 +163,7 @@ export class DiskWatch {
     };
   }
 
-  /** Looks now, as when something finds the disk full. Counts that it begins aren't waited for. */
+  /** Polls now, for example after a write found the disk full. It does not wait for the counts that it starts. */
   look(): Promise<void> {
     this.#looking ??= this.#look()
       .catch((error: unknown) => {
@@ -191,18 +195,18 @@ export class DiskWatch {
     const isUrgent = this.#low !== null || (before !== null && this.#hasFilled(before, now));
     if (isUrgent || before === null || now.atMs - before.atMs >= COUNT_MS)
       void this.#count(root, now, isUrgent);
-    // By what is known: a count may take its time, and the disk doesn't wait for it.
+    // Act on the latest known usage, because the disk could fill up during a slow count.
     this.#relieve();
   }
 
-  /** Whose files are looked for where everybody may write. */
+  /** The users whose files are counted in world-writable directories. */
   #people(): readonly Person[] {
     return [...this.#entries].flatMap(({ run: { uid, reachesShared }, name, endedAtMs }) =>
       uid === null || !reachesShared || endedAtMs !== null ? [] : { uid, name },
     );
   }
 
-  /** All runs but those that are still being counted, and idle ones that are not due. */
+  /** Counts the runs, except those that are still being counted and idle ones that are not due. */
   async #count(root: string, now: Reading, isUrgent: boolean): Promise<void> {
     const before = this.#counted;
     const due = [...this.#entries]
@@ -214,7 +218,7 @@ export class DiskWatch {
     const chosen = isPartial
       ? due.toSorted((a, b) => a.countedAtMs - b.countedAtMs).slice(0, RUNS_PER_ROUND)
       : due;
-    // What the others write must still add up to an urgent count.
+    // After a partial count, keep the old baseline, so that writes by the other runs still add up to an urgent count.
     this.#counted = isPartial
       ? {
           atMs: now.atMs,
@@ -234,7 +238,7 @@ export class DiskWatch {
     } catch (error) {
       this.#deps.logger.warn({ err: error }, 'disk usage of runs could not be counted');
     } finally {
-      // Those that weren't come to; others may be in a later count by now.
+      // Reset the runs that this count did not reach. The others may already be in a later count.
       for (const entry of entries.values())
         if (entry.countedSinceMs === now.atMs) entry.countedSinceMs = null;
     }
@@ -254,7 +258,7 @@ export class DiskWatch {
   }
 
   #hasFilled(before: Reading, now: Reading): boolean {
-    // The more a run keeps already, the less must go until it is counted again.
+    // The closer a run is to its limit, the smaller the drop in free space that triggers a count.
     const usages = [...this.#entries].map(({ usage, run: { allowance } }) => ({
       bytes: usage.bytes - (allowance?.bytes ?? 0),
       files: usage.files - (allowance?.files ?? 0),
@@ -290,7 +294,7 @@ export class DiskWatch {
     return null;
   }
 
-  /** One after the other: the end of one may be enough. */
+  /** Kills one run at a time while the disk is low, because one may free enough space. */
   #relieve(): void {
     if (this.#low === null) return;
     const now = this.#deps.clock.monotonicMs();
@@ -311,7 +315,7 @@ export class DiskWatch {
     } else if (this.#fillsOn(this.#low)) this.#endUnseen(going, now);
   }
 
-  /** Whether the disk of the runs goes on to fill, or is full, when all had time to be counted. */
+  /** Whether the disk of the runs is full or still filling, after all runs have had time to be counted. */
   #fillsOn({ since, now }: { readonly since: Reading; readonly now: Reading }): boolean {
     const { room } = this.#deps.reserve;
     // It may be another disk that is nearly full.
@@ -320,7 +324,7 @@ export class DiskWatch {
     return now.freeBytes < NOTHING_BYTES || since.freeBytes - now.freeBytes >= FALLING_BYTES;
   }
 
-  /** Whose count lasts is the most likely; then the youngest, whose end costs least. */
+  /** Prefers a run whose count is slow, as the likeliest cause, and then the newest, which loses the least work. */
   #endUnseen(going: readonly Entry[], now: number): void {
     const lasts = going.filter(
       ({ countedSinceMs, cuts }) =>

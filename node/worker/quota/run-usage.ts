@@ -1,4 +1,4 @@
-/** What runs keep on disk and write to it, put together from their directories, processes, groups and users. */
+/** Measures the disk use and the writes of runs, from their directories, processes, cgroups and users. */
 import { statSync } from 'node:fs';
 import { setImmediate as breathe } from 'node:timers/promises';
 import pMap from 'p-map';
@@ -8,32 +8,32 @@ import { SHARED_DIRECTORIES } from '../isolation/shared-places.ts';
 import { type Bounds, type Count, type DiskUsage, measureTree, measureUnlinked } from './disk-usage.ts';
 import type { SharedCensus } from './shared-usage.ts';
 
-/** What a run keeps, and what its processes have written, wherever that is. */
+/** The space that a run occupies, and the bytes that its processes have written anywhere. */
 export interface RunUsage extends Count {
   readonly writtenBytes: number;
 }
 
 export interface MeasuredRun {
-  /** Of its working directory. */
+  /** The name of its run directory. */
   readonly name: string;
   readonly pid: number;
-  /** Its user, where that is no other run's; null: it shares it. */
+  /** Its user, or null if it shares one with other runs. */
   readonly uid: number | null;
-  /** Whether it may also write where everybody may. */
+  /** Whether it can also write to the machine's world-writable directories. */
   readonly reachesShared: boolean;
-  /** What its control group has written to disks; 0 where nobody counts that. */
+  /** The bytes that its cgroup has written to disk, or 0 if they are not counted. */
   readonly readWrittenBytes: () => number;
   /** Added to the limits of the node, for its inputs and outputs. */
   readonly allowance?: DiskUsage;
 }
 
-/** Files of /proc are read synchronously, so many in a row. */
+/** How many /proc files are read synchronously before yielding to the event loop. */
 const AT_A_TIME = 64;
-/** Runs that are counted at the same time, each by processes of its own: none keeps the others from being counted. */
+/** How many runs are counted concurrently, each by its own processes, so that a slow one does not block the others. */
 const LANES = 4;
 /**
- * As many files as a run may keep are counted in far less, on a slow disk too. Where they aren't limited there may be
- * many more, and a run is waited for.
+ * The timeout of a count. The permitted number of files takes far less time, even on a slow disk. Without a file limit
+ * there may be many more, so the timeout is longer.
  */
 const LIMIT_MS = { limited: 10_000, unlimited: 60_000 };
 
@@ -45,15 +45,15 @@ export class RunCensus {
   readonly #bounds: Bounds;
   readonly #deps: RunCensusDependencies;
 
-  /** @param files that a run may keep: nobody needs to know how many more there are */
+  /** @param files the file limit of a run; counting stops once it is exceeded */
   constructor({ files }: Pick<Bounds, 'files'>, dependencies: RunCensusDependencies) {
     this.#bounds = { files, ms: files === null ? LIMIT_MS.unlimited : LIMIT_MS.limited };
     this.#deps = dependencies;
   }
 
   /**
-   * Counts runs that work in directories of `root`, and tells what each keeps as soon as that is known; null: no count
-   * could be begun.
+   * Counts the runs whose directories are in `root`, and reports each run's usage as soon as it is known. The usage is
+   * null if the count could not be started.
    */
   async measure(
     root: string,
@@ -88,9 +88,9 @@ export class RunCensus {
     return {
       bytes: tree.bytes + (unlinked?.bytes ?? 0) + shared.bytes,
       files: tree.files + (unlinked?.files ?? 0) + shared.files,
-      // Of shared places others may be to blame.
+      // An incomplete count of a shared directory is ignored, because other users may have caused it.
       isWhole: tree.isWhole && unlinked?.isWhole !== false,
-      // The group knows what processes wrote that nobody has waited for, but later, when it gets to the disk.
+      // The cgroup also counts processes that were never waited for, but only once the data reaches the disk.
       writtenBytes: Math.max(written, run.readWrittenBytes()),
     };
   }
@@ -109,7 +109,10 @@ async function sumWritten(pids: readonly number[]): Promise<number> {
   return written;
 }
 
-/** All descendants of the first process of each run, its group and session, and what has its user. */
+/**
+ * Returns the pids of each run: its main process with its descendants, group and session, and all processes of its
+ * user.
+ */
 export async function findMembers(
   runs: readonly Pick<MeasuredRun, 'name' | 'pid' | 'uid'>[],
 ): Promise<ReadonlyMap<string, readonly number[]>> {

@@ -1,6 +1,6 @@
 /**
- * What runs without a sandbox keep in places where everybody may write. How long it takes to count that depends on what
- * others keep there, so each place is counted by itself, in the background: when it is time, and when room has gone.
+ * Measures the files that unsandboxed runs store in world-writable directories. The cost depends on what other users
+ * store there, so each directory is counted separately in the background, periodically and when its free space drops.
  */
 import type { DiskSpace, ReadSpace } from '../../disk/space.ts';
 import type { Clock } from '../../lib/ports.ts';
@@ -8,18 +8,18 @@ import { type Bounds, type Count, type DiskUsage, measureShared, type Person } f
 
 export interface SharedCensusOptions {
   readonly places: readonly string[];
-  /** That a run may keep; null: as many as it likes. */
+  /** The file limit of a run, or null for none. */
   readonly files: number | null;
-  /** A place is counted when so much of it has gone. */
+  /** A directory is counted again when its free space has dropped by this much. */
   readonly step: { readonly bytes: number; readonly files: number };
 }
 
 export interface SharedCensusDependencies {
-  /** Something new is known. */
+  /** Called after each count. */
   readonly onCounted: () => void;
   readonly readSpace: ReadSpace;
   readonly clock: Clock;
-  /** @default by `find` */
+  /** @default runs `find` */
   readonly measure?: typeof measureShared;
 }
 
@@ -28,17 +28,17 @@ interface Place {
   counts: ReadonlyMap<string, Count>;
   /** Whether it takes too long to count. */
   isLarge: boolean;
-  /** When (monotonic) it is counted whatever has gone, and when at the earliest. */
+  /** Monotonic times: when the next periodic count is due, and the earliest time for any count. */
   dueMs: number;
   earliestMs: number;
-  /** When it was last counted. */
+  /** The free space at the last count. */
   space: DiskSpace | null;
 }
 
 const EVERY_MS = 10_000;
-/** What others keep there isn't bounded. */
+/** The timeout of a count, because other users can store any number of files there. */
 const LIMIT_MS = 10_000;
-/** Between counts there are so many times what one took. */
+/** The pause after a count, as a multiple of its duration. */
 const PAUSES = 4;
 
 export class SharedCensus {
@@ -59,7 +59,7 @@ export class SharedCensus {
     }));
   }
 
-  /** At the last count, in all places. */
+  /** A run's usage in all shared directories, as of their last counts. */
   of(name: string): DiskUsage {
     const sum = { bytes: 0, files: 0 };
     for (const { counts } of this.#places) {
@@ -69,14 +69,14 @@ export class SharedCensus {
     return sum;
   }
 
-  /** What its operator must know; null: nothing. */
+  /** A health warning for the operator, or null. */
   get trouble(): string | null {
     const large = this.#places.filter(({ isLarge }) => isLarge);
     if (large.length === 0) return null;
     return `disk usage of runs in ${large.map(({ path }) => path).join(', ')} is only partly counted, because there are too many files: remove some, or enable the sandbox`;
   }
 
-  /** Looks whether any place is to be counted; the counts themselves aren't waited for. */
+  /** Starts the counts that are due, without waiting for them. */
   async look(people: readonly Person[]): Promise<void> {
     await Promise.all(this.#places.map((place) => this.#look(place, people)));
   }
@@ -109,7 +109,7 @@ export class SharedCensus {
     const bounds: Bounds = { files: this.#options.files, ms: LIMIT_MS };
     const counts = await measure(place.path, people, bounds);
     const endedMs = clock.monotonicMs();
-    // A count that was cut is still known; what none could be made of stays as it was.
+    // An incomplete count is still used. If the count failed, the previous one stays.
     if (counts !== null) {
       place.counts = counts;
       place.isLarge = [...counts.values()].some(({ isWhole }) => !isWhole) && !this.#isExceeded(counts);
@@ -119,7 +119,7 @@ export class SharedCensus {
     onCounted();
   }
 
-  /** Then it was cut for that. */
+  /** Whether a run exceeds the file limit, which would explain why the count stopped early. */
   #isExceeded(counts: ReadonlyMap<string, Count>): boolean {
     const limit = this.#options.files ?? Number.POSITIVE_INFINITY;
     return [...counts.values()].some(({ files }) => files > limit);

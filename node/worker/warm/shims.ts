@@ -1,13 +1,15 @@
 /**
- * How interpreters make themselves ready for a file, by small programs of ours. The protocol,
- * which any program could follow: load what will be needed; send SIGSTOP to oneself; once continued, read from descriptor
- * 4 a JSON object `{"environment": {…}, "arguments": […]}`, and go on as if started with these variables too.
+ * Small shims that pre-warm an interpreter for a file. Any program could follow their protocol:
+ *
+ * 1. Load what will be needed, and send SIGSTOP to itself.
+ * 2. When continued, read the JSON object `{"environment": {…}, "arguments": […]}` from descriptor 4.
+ * 3. Proceed as if it had been started with these additional variables and arguments.
  */
 import { basename, join } from 'node:path';
 import { NODE_SHIM } from './node-shim.ts';
 import { PYTHON_SHIM } from './python-shim.ts';
 
-/** Others might take what follows them, or give the text another meaning. */
+/** Other options might consume the next word, or change how the shim is interpreted. */
 const HARMLESS_OPTION = /^(?:-[BEOsSuv]+|--[a-z-]+=\S*)$/;
 
 /** Whether these options of Node execute code before the shim has received the run. */
@@ -21,8 +23,8 @@ export interface WarmStart {
 }
 
 /**
- * How to pre-warm an interpreter for `file`; null if the command does not allow it.
- * @param words of a command, as `splitCommand` gives them
+ * Returns how to pre-warm an interpreter for `file`, or null if the command does not allow it.
+ * @param words the command, as returned by `splitCommand`
  * @param directory where a shim may be stored
  */
 export function warmWords(words: readonly string[], file: string, directory = '/'): WarmStart | null {

@@ -1,6 +1,6 @@
 /**
- * Processes that stand ready for runs of tasks that ask for it: started like any program, with its isolation and its
- * limits, but stopped once all is loaded. Each serves one run. They hold no ways, and use none while they stand.
+ * A pool of pre-warmed processes for tasks that request them. Each starts like any program, with the same isolation
+ * and limits, and stops itself once loaded. It serves one run. While it waits, it neither holds nor uses cache ways.
  */
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -10,29 +10,29 @@ import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
 
 export interface WarmPoolOptions {
-  /** Of all tasks together. @default 32 */
+  /** The maximum number of idle processes over all tasks. @default 32 */
   readonly processes?: number;
-  /** What they may have in memory together. @default an eighth of the machine's */
+  /** Their maximum total memory. @default an eighth of the machine's */
   readonly memoryBytes?: number;
-  /** Those of a task go when it had no run for so long. @default 600000 */
+  /** A task's processes are stopped after this long without a run. @default 600000 */
   readonly idleMs?: number;
 }
 
 export interface WarmPoolDependencies {
-  /** Starts one for orders like this one, which ends when `end` aborts. Null: it can't be done. */
+  /** Starts a process for runs like this one, and kills it when `end` aborts. Null if that is not possible. */
   readonly start: (order: LaunchOrder, end: AbortSignal) => Promise<NativeProcess | null>;
-  /** What tells a program of its run. */
+  /** The environment variables that describe a run to its program. */
   readonly variablesOf: (order: LaunchOrder) => Readonly<Record<string, string>>;
-  /** What a process has in memory. */
+  /** The resident memory of a process. */
   readonly readMemoryBytes: (pid: number) => number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 const DEFAULTS = { processes: 32, memoryBytes: totalmem() / 8, idleMs: 600_000 };
-/** What isn't ready by then never will be. */
+/** The timeout of a warm-up. */
 const WARM_UP_MS = 30_000;
-/** A task whose processes don't get ready, or have no room, gets no new ones for so long. */
+/** After a failed warm-up or an eviction, a task gets no new processes for this long. */
 const REST_MS = 60_000;
 const LOOK_MS = 10_000;
 const LONG_AGO = Number.NEGATIVE_INFINITY;
@@ -44,7 +44,7 @@ interface Standing {
   readonly memoryBytes: number;
 }
 
-/** Processes for runs of one kind. */
+/** The processes for interchangeable runs. */
 interface Shelf {
   readonly taskId: string;
   readonly ready: Standing[];
@@ -58,7 +58,7 @@ export class WarmPool {
   readonly #deps: WarmPoolDependencies;
   readonly #shelves = new Map<string, Shelf>();
   readonly #ends = new Map<AbortController, Promise<unknown>>();
-  /** Of processes that a run has. */
+  /** The controllers of the processes that are serving a run. */
   readonly #serving = new WeakSet<AbortController>();
   #cancel: Cancel | null = null;
   #isStopped = false;
@@ -68,7 +68,7 @@ export class WarmPool {
     this.#deps = dependencies;
   }
 
-  /** Null when none stands ready for such a run. */
+  /** Gives the run a pre-warmed process, or returns null if there is none for it. */
   async launch(
     order: LaunchOrder,
     kill: AbortSignal,
@@ -94,7 +94,7 @@ export class WarmPool {
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });
   }
 
-  /** After a run of a task: so many are to stand ready for the next ones. */
+  /** Called after a launch. Starts processes until the task has as many as it requests. */
   refill(order: LaunchOrder): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const kind = kindOf(order);
@@ -106,13 +106,13 @@ export class WarmPool {
     while (shelf.ready.length + shelf.warming < (order.warm ?? 0)) void this.#warmUp(order, shelf);
   }
 
-  /** Its task was deleted. */
+  /** Stops the idle processes of a deleted task. */
   forget(taskId: string): void {
     for (const shelf of this.#shelves.values()) if (shelf.taskId === taskId) shelf.usedAtMs = LONG_AGO;
     this.#look();
   }
 
-  /** Ends all that serve no run, because one needs what they hold. */
+  /** Kills all idle processes, because a run needs their resources. */
   async yieldAll(): Promise<void> {
     for (const shelf of this.#shelves.values()) {
       shelf.restsUntilMs = this.#deps.clock.monotonicMs() + REST_MS;
@@ -123,7 +123,7 @@ export class WarmPool {
     await Promise.all(idle.map(([, isOver]) => isOver));
   }
 
-  /** Ends all. */
+  /** Kills all processes. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancel?.();
@@ -145,7 +145,7 @@ export class WarmPool {
     if (isReady && !end.signal.aborted) {
       const standing = { process, end, memoryBytes: readMemoryBytes(process.pid) };
       shelf.ready.push(standing);
-      // One may be killed while it stands, when memory runs out.
+      // An idle process can be killed from outside, for example when memory runs out.
       void process.ended.then(() => remove(shelf.ready, standing));
       this.#trim();
     } else if (!this.#isStopped && end.signal.reason !== YIELDED) {
@@ -171,7 +171,7 @@ export class WarmPool {
     this.#cancel = null;
   }
 
-  /** Those of the task go first that had no run for the longest time. */
+  /** Evicts idle processes beyond the limits, starting with the least recently used task. */
   #trim(): void {
     const { processes, memoryBytes } = this.#options;
     const shelves = [...this.#shelves.values()].sort((a, b) => a.usedAtMs - b.usedAtMs);
@@ -193,7 +193,7 @@ const newShelf = ({ taskId }: LaunchOrder): Shelf => ({
   ...{ usedAtMs: LONG_AGO, restsUntilMs: LONG_AGO },
 });
 
-/** Runs alike but for what they are asked: a task's file never changes. */
+/** Runs with the same key differ only in their input. The task id suffices, because a task's file never changes. */
 const kindOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchOrder): string =>
   JSON.stringify([taskId, command, cpus, cpuLimit, memoryBytes]);
 

@@ -13,7 +13,7 @@ const TICK_MS = 250;
 /** With many busy processes, ticks are spread so that sampling takes at most this share of the time. */
 const MAX_SAMPLING_SHARE = 0.05;
 const MAX_TICK_MS = 1000;
-/** Runs stay low for this long after the last call, so that sparse calls find the CPUs ready. */
+/** Runs stay at low priority for this long after the last call, so that infrequent calls also find the CPUs free. */
 const LINGER_MS = 30_000;
 
 const domainOf = ({ cpus }: ManagedProcess): string => cpus.join();
@@ -22,7 +22,7 @@ export class CpuPriorities {
   readonly #canRaise: boolean;
   readonly #clock: Clock;
   readonly #processes = new Set<ManagedProcess>();
-  /** By set of CPUs. */
+  /** Keyed by CPU set. */
   readonly #floors = new Map<string, { readonly floor: FairFloor; raised: ReadonlySet<string> }>();
   #heldBack: ReadonlySet<ManagedProcess> = new Set();
   #lastCallAtMs = Number.NEGATIVE_INFINITY;

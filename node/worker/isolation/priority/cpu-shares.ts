@@ -7,7 +7,10 @@ export interface Claim {
   readonly wantedCpus: number;
 }
 
-/** No claim gets more than it wants, and what it leaves goes to the others. Of two weights for a name, the last counts. */
+/**
+ * No claim gets more than it wants, and the surplus goes to the others. If a name has several weights, the last
+ * applies.
+ */
 export function divideCpus<C extends Claim>(cpus: number, claims: readonly C[], depth = 0): Map<C, number> {
   const [first] = claims;
   if (first !== undefined && depth === first.path.length) return new Map([[first, cpus]]);

@@ -11,14 +11,14 @@ import type { Work } from './types.ts';
 
 /** The rest of a share allows for the daemon and other programs, so that moderate traffic keeps its priority. */
 const FLOOR_OF_SHARE = 0.8;
-/** Lag is the time without any CPU that has the same effect. A shorter burst of calls never loses its priority. */
+/** Lag is measured as the equivalent time without any CPU. A shorter burst of calls never loses its priority. */
 const RAISE_AT_LAG_MS = 500;
 const HOLD_AT_LAG_MS = 1000;
 const MAX_LAG_MS = 1500;
-/** Reserved runs with many threads cannot shrink the floors without bound. */
+/** The least share of the CPUs that is divided, so that reserved runs with many threads cannot erase the floors. */
 const MIN_DIVIDED_SHARE = 0.25;
 
-/** One process over the last interval. */
+/** The load of one process over the last interval. */
 export interface Load {
   readonly work: Work;
   readonly tenant: NonNullable<Dispatch['tenant']>;
@@ -58,7 +58,7 @@ export class FairFloor {
     const accounts = accountsOf(loads);
     const reserved = sum(loads, ({ work, usedCpus }) => (work === 'reserved' ? usedCpus : 0));
     const shares = divideCpus(Math.max(this.#cpus - reserved, this.#cpus * MIN_DIVIDED_SHARE), accounts);
-    // An account keeps its lag for a while without work, or each of a series of short runs would starve anew.
+    // An idle account keeps its lag for a while. Otherwise each of a series of short runs would starve again.
     const lags = new Map([...this.#lagsMs].map(([key, lag]) => [key, { ...lag, ms: lag.ms - elapsedMs }]));
     for (const [{ key, tenant, isCalls, usedCpus, runnable }, share] of shares) {
       const floor = FLOOR_OF_SHARE * Math.min(share, runnable);
@@ -79,7 +79,7 @@ export class FairFloor {
   }
 }
 
-/** Calls come first, so that the weights of runs count, which are usually newer. */
+/** Lists calls first, so that the tenant weights of runs take precedence. Those are usually newer. */
 function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
   const of = (work: Work): Account<L>[] =>
     [
@@ -99,14 +99,17 @@ function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
         wantedCpus: sum(members, demandOf),
       };
     });
-  // What the busiest caller leaves is not promised to runs: the daemon needs some of it to serve those calls.
+  // Runs are not promised the CPU that the busiest caller leaves, because the daemon needs some to serve those calls.
   const [busiest, ...others] = of('call').sort((a, b) => b.wantedCpus - a.wantedCpus);
   const calls =
     busiest === undefined ? [] : [{ ...busiest, wantedCpus: Number.POSITIVE_INFINITY }, ...others];
   return [...calls, ...of('best-effort')];
 }
 
-/** As few as leave a demand within the share. Those that just ran go first, so they take turns. */
+/**
+ * Picks processes to hold back until the demand fits the share. Those that used the most CPU go first, so they take
+ * turns.
+ */
 function excessOf<L extends Load>(loads: readonly L[], share: number): L[] {
   let demand = sum(loads, demandOf);
   const excess: L[] = [];

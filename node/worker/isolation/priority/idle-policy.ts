@@ -32,7 +32,7 @@ export interface PolicyTools {
 }
 
 /**
- * As `PriorityControl.setLow`.
+ * Implements `PriorityControl.setLow`.
  * @param owner the program's user, if that is not the daemon's
  */
 export async function setIdlePolicy(
@@ -68,7 +68,7 @@ async function setPolicy(
   await actAs(user, ['sh', '-c', script, chrt, ...pids], options).catch(() => null);
 }
 
-/** False if it should be checked again. */
+/** Returns false if the value should be checked again. */
 function setAutogroupNice(pid: number, nice: number): boolean {
   const path = `/proc/${pid}/autogroup`;
   const current = / nice (-?\d+)/.exec(readSmallFile(path) ?? '')?.[1];
@@ -77,7 +77,7 @@ function setAutogroupNice(pid: number, nice: number): boolean {
     writeFileSync(path, String(nice));
     return false;
   } catch (error) {
-    // Without CAP_SYS_ADMIN, the kernel takes ten such changes a second for the whole machine.
+    // Without CAP_SYS_ADMIN, the kernel allows only ten such changes per second across the machine.
     return (error as NodeJS.ErrnoException).code !== 'EAGAIN';
   }
 }

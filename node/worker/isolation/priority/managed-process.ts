@@ -1,4 +1,4 @@
-/** The work in one process, and the priority that the kernel has been told. Deterministic, given a clock. */
+/** Tracks the work in one process and the priority set for it in the kernel. Deterministic, given a clock. */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../lib/ports.ts';
@@ -28,7 +28,7 @@ export class ManagedProcess implements ProcessPriority {
   readonly #deps: ManagedDependencies;
   readonly #counts: Record<Work, number> = { call: 0, 'best-effort': 0, reserved: 0 };
   #servesCalls: boolean;
-  /** Short calls begin and end between two samples. */
+  /** Records short calls that begin and end between two samples. */
   #hadCall = false;
   #last: { readonly atMs: number; readonly cpuMs: number; readonly runnable: number };
   #priority: 'normal' | 'low' | 'paused' = 'normal';
@@ -54,7 +54,7 @@ export class ManagedProcess implements ProcessPriority {
     return this.#tenant.name;
   }
 
-  /** The most urgent work in it. Null if there is none. */
+  /** The most urgent kind of work in the process, or null if it is idle. */
   get work(): Work | null {
     return (['call', 'reserved', 'best-effort'] as const).find((work) => this.#counts[work] > 0) ?? null;
   }
@@ -84,7 +84,7 @@ export class ManagedProcess implements ProcessPriority {
     };
   }
 
-  /** It was told to stop. A process needs the CPU to exit, so it is never lowered again. */
+  /** Called when the process is told to stop. It needs the CPU to exit, so it is never lowered again. */
   hurry(): void {
     this.setYielding(false);
     if (this.#life !== 'running') return;
@@ -93,12 +93,12 @@ export class ManagedProcess implements ProcessPriority {
     if (this.isStuckLow) this.begin('best-effort');
   }
 
-  /** Its process ids may be reused from now on. */
+  /** Stops managing the process, because its pids may be reused from now on. */
   forget(): void {
     this.#life = 'ended';
   }
 
-  /** Since the last call of this. Null if it had no work. */
+  /** Returns the load since the previous measurement, or null if the process had no work. */
   async measure(): Promise<Load | null> {
     const work = this.work ?? (this.#hadCall ? 'call' : null);
     this.#hadCall = false;
@@ -112,7 +112,10 @@ export class ManagedProcess implements ProcessPriority {
     return { work, tenant: this.#tenant, usedCpus, runnable };
   }
 
-  /** Makes it leave the CPU to others, or stop doing so. A process with calls is paused if it could not be raised again. */
+  /**
+   * Makes the process yield the CPU, or stop yielding. One that serves calls is paused instead if lowering is
+   * permanent.
+   */
   setYielding(isYielding: boolean): void {
     if (this.#life === 'ended') return;
     const yielding = this.mayLower ? 'low' : 'paused';
@@ -126,7 +129,7 @@ export class ManagedProcess implements ProcessPriority {
     if (priority === 'low' || before === 'low') void this.#apply();
   }
 
-  /** Catches children that a change missed, and what a low process has done to raise itself. */
+  /** Applies the priority again, to catch children that were missed and low processes that raised themselves. */
   recheck(): void {
     if (this.#applying === 'no' && (this.#priority === 'low' || !this.#isSettled)) void this.#apply();
   }

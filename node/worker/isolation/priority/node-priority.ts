@@ -57,7 +57,7 @@ export class NodePriority {
     this.#priorities.remove(process);
   }
 
-  /** The launcher's subreaper adopts orphans. If it was killed, the parent is a process with other runs below it. */
+  /** The launcher's init process adopts orphans. If it was killed, the new parent also has other runs below it. */
   #findRoot(pid: number): TreeRoot {
     const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
     const subreaper = this.#tools.launcher === null ? 0 : parentOf(pid);

@@ -7,7 +7,7 @@ import type { CpuSample } from './types.ts';
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
 const THREADS_PER_TURN = 32;
-/** Of all walks, because a tick makes many short ones in a row. */
+/** Counts across all walks, because one tick makes many short walks in a row. */
 let threadsRead = 0;
 
 export interface Thread {
@@ -18,7 +18,9 @@ export interface Thread {
   readonly policy: number;
 }
 
-/** The process that a program was started as, or the launcher's subreaper above it, which is not part of it. */
+/**
+ * The program's main process, or the launcher's init process above it, which does not count as part of the program.
+ */
 export interface TreeRoot {
   readonly pid: number;
   readonly isMember: boolean;

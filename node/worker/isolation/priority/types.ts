@@ -14,8 +14,8 @@ export type Work = 'call' | 'best-effort' | 'reserved';
 /** The priority of one process and its descendants. It follows from the work in that process. */
 export interface ProcessPriority {
   /**
-   * Declares work until the result is called. The process is low only while all its work is best-effort.
-   * @param tenant its current weights. @default those last given
+   * Registers work until the returned function is called. The process is low only while all its work is best-effort.
+   * @param tenant the tenant with its current weights; by default the one last given
    */
   begin(work: Work, tenant?: Dispatch['tenant']): Cancel;
   /** Whether it was lowered and cannot be raised. It must then get only best-effort runs. */
@@ -25,13 +25,13 @@ export interface ProcessPriority {
 }
 
 export interface CpuSample {
-  /** Since its start. */
+  /** The CPU time since the process started. */
   readonly cpuMs: number;
   /** Its threads that are running or waiting for a CPU now. */
   readonly runnable: number;
 }
 
-/** The kernel's side of one process and its descendants. Nothing here rejects. */
+/** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects. */
 export interface PriorityControl {
   sample(): Promise<CpuSample>;
   /** Resolves to true if nothing had to change. Otherwise a child may have been missed, and it should be repeated. */

@@ -1,28 +1,28 @@
 /**
- * Programs of classic BPF as seccomp(2) runs them, from statements with labels to the bytes of `struct sock_filter`
- * (linux/filter.h, linux/bpf_common.h). Pure.
+ * Assembles classic BPF for seccomp(2), from labelled statements to an array of `struct sock_filter` (linux/filter.h,
+ * linux/bpf_common.h). Pure.
  */
 
-/** What a program does next: with a word of `struct seccomp_data`, or to the system call. */
+/** One step of a filter, which inspects `struct seccomp_data` and returns an action for the system call. */
 export type Statement =
   | { readonly kind: 'label'; readonly name: string }
-  /** Takes the 32 bits at this offset. */
+  /** Loads the 32-bit word at this offset. */
   | { readonly kind: 'load'; readonly offset: number }
-  /** Goes on at a label when the word is this value, is above it, or has one of its bits; else at the next statement. */
+  /** Jumps to a label if the word equals the value, exceeds it, or shares a bit with it. Otherwise falls through. */
   | { readonly kind: 'equal' | 'above' | 'anyBit'; readonly value: number; readonly to: string }
   | { readonly kind: 'goto'; readonly to: string }
-  /** Decides. */
+  /** Returns a seccomp action. */
   | { readonly kind: 'return'; readonly value: number };
 
 /** BPF_LD | BPF_W | BPF_ABS, BPF_JMP | BPF_JEQ, JGT, JSET and JA | BPF_K, BPF_RET | BPF_K. */
 const CODES = { load: 0x20, equal: 0x15, above: 0x25, anyBit: 0x45, goto: 0x05, return: 0x06 } as const;
 const INSTRUCTION_BYTES = 8;
-/** How far a conditional jump reaches: eight bits. */
+/** The offset of a conditional jump has eight bits. */
 const FARTHEST = 255;
 /** BPF_MAXINSNS. */
 const MOST = 4096;
 
-/** @throws RangeError for a jump that leads backwards, nowhere or too far, which the kernel would refuse, too */
+/** @throws RangeError if a jump goes backwards, to a missing label or too far, which the kernel would also reject */
 export function assemble(statements: readonly Statement[]): Uint8Array {
   const instructions = statements.filter(({ kind }) => kind !== 'label');
   if (instructions.length > MOST) throw new RangeError(`more than ${MOST} instructions`);
@@ -35,7 +35,7 @@ export function assemble(statements: readonly Statement[]): Uint8Array {
     const conditional = statement.kind !== 'goto';
     if (conditional && distance > FARTHEST) throw new RangeError(`a jump over ${distance} instructions`);
     const offset = at * INSTRUCTION_BYTES;
-    // Little-endian like both architectures that there are filters for.
+    // Both supported architectures are little-endian.
     view.setUint16(offset, CODES[statement.kind], true);
     view.setUint8(offset + 2, conditional ? distance : 0);
     view.setUint32(offset + 4, operandOf(statement, distance), true);

@@ -1,22 +1,22 @@
 /**
- * System calls by number. Those that are refused are what Docker's default profile keeps from containers without
- * capabilities (docs.docker.com/engine/security/seccomp), without those on the memory policy of a process's own, and
- * what kernels have got since of the same kinds. Numbers: asm/unistd_64.h (x86_64) and asm-generic/unistd.h (aarch64).
+ * System call numbers, from asm/unistd_64.h (x86_64) and asm-generic/unistd.h (aarch64). The refused calls are those
+ * that Docker's default profile denies to containers without capabilities (docs.docker.com/engine/security/seccomp),
+ * except calls on a process's own memory policy, plus newer calls of the same kinds.
  */
 
 export type Architecture = 'x64' | 'arm64';
 
-/** Null: that architecture has none. */
+/** Null if the architecture lacks the call. */
 type Numbers<N = number | null> = { readonly [architecture in Architecture]: N };
 
 const call = <N>(x64: number, arm64: N): Numbers<number | N> => ({ x64, arm64 });
 const onBoth = (number: number): Numbers<number> => call(number, number);
 
-/** The last that is known here; a newer one is answered as by a kernel that doesn't have it yet. */
+/** The highest known number. Newer calls fail with ENOSYS, as on an older kernel. */
 export const LAST_CALL = 469;
 
 export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
-  // Mounts, and what is above a directory.
+  // Mounts, and access to files that bypasses the directory tree.
   mount: call(165, 40),
   umount2: call(166, 39),
   pivot_root: call(155, 41),
@@ -44,11 +44,11 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   migrate_pages: call(256, 238),
   move_pages: call(279, 239),
   setns: call(308, 268),
-  // Keys of the kernel.
+  // Kernel keyrings.
   add_key: call(248, 217),
   request_key: call(249, 218),
   keyctl: call(250, 219),
-  // Code in the kernel, and what watches it.
+  // Loading kernel code, and observing the kernel.
   bpf: call(321, 280),
   perf_event_open: call(298, 241),
   init_module: call(175, 105),
@@ -61,7 +61,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   kexec_file_load: call(320, 294),
   lookup_dcookie: call(212, 18),
   syslog: call(103, 116),
-  // Ways around what guards memory and input and output.
+  // Ways to bypass the protection of memory and I/O.
   userfaultfd: call(323, 282),
   memfd_secret: onBoth(447),
   io_uring_setup: onBoth(425),
@@ -71,7 +71,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   ioperm: call(173, null),
   iopl: call(172, null),
   lsm_set_self_attr: onBoth(460),
-  // The machine.
+  // Machine-wide settings.
   reboot: call(169, 142),
   swapon: call(167, 224),
   swapoff: call(168, 225),
@@ -80,7 +80,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   clock_settime: call(227, 112),
   settimeofday: call(164, 170),
   vhangup: call(153, 58),
-  // Of kernels long ago.
+  // Obsolete calls.
   nfsservctl: call(180, 42),
   _sysctl: call(156, null),
   sysfs: call(139, null),
@@ -88,7 +88,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   ustat: call(136, null),
 };
 
-/** Judged by their arguments, or answered as missing. */
+/** Calls that are filtered by their arguments, or that fail with ENOSYS. */
 export const JUDGED_CALLS = {
   clone: call(56, 220),
   clone3: onBoth(435),

@@ -1,10 +1,10 @@
-/** The filter as a file without a name, for programs that load it; whoever reads it opens it anew, from its beginning. */
+/** Holds the seccomp filter in an unlinked file. Each reader reopens it, and so reads from the start. */
 import { closeSync, mkdtempSync, openSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../../lib/or-null.ts';
 import { openUnnamed } from '../../exec/spawn/program-streams.ts';
 
-/** Where everybody may write, so in a directory of our own. */
+/** This is world-writable, so the file is created in a private subdirectory. */
 const MEMORY = '/dev/shm';
 
 export class FilterFile {
@@ -12,15 +12,15 @@ export class FilterFile {
   readonly #descriptor: number;
 
   /**
-   * In memory where there is any for files: the disk may be full.
-   * @param directory of the daemon's alone, where it has a name for a moment if not
+   * Prefers an in-memory file system, because the disk may be full.
+   * @param directory the fallback location, which only the daemon can access
    */
   constructor(directory: string, filter: Uint8Array) {
     this.bytes = filter;
     this.#descriptor = orNull(() => openInMemory(filter)) ?? openUnnamed(join(directory, '.filter'), filter);
   }
 
-  /** A descriptor to hand on. */
+  /** Returns a new descriptor to pass to a child. */
   open(): number {
     return openSync(`/proc/self/fd/${this.#descriptor}`, 'r');
   }

@@ -1,14 +1,14 @@
 /**
- * The filter of system calls that programs run under: whatever isn't refused is allowed, so that any language's
- * programs run, and what is newer than this list is answered as by an older kernel. seccomp(2). Pure.
+ * The seccomp(2) filter for programs. It is a deny list, so that programs in any language work. System calls that are
+ * newer than the list fail with ENOSYS, as on an older kernel. Pure.
  */
 import { assemble, type Statement } from './bpf.ts';
 import { type Architecture, JUDGED_CALLS, LAST_CALL, REFUSED_CALLS } from './calls.ts';
 
-/** Of the program that loads the filter; the one before is the latch's. */
+/** The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the start latch. */
 export const FILTER_DESCRIPTOR = 4;
 
-/** Offsets in `struct seccomp_data` (linux/seccomp.h); of the first argument the lower half. */
+/** Offsets in `struct seccomp_data` (linux/seccomp.h). Only the lower half of the first argument is read. */
 const NUMBER = 0;
 const ARCHITECTURE = 4;
 const FIRST_ARGUMENT = 16;
@@ -25,17 +25,17 @@ const EAFNOSUPPORT = errno(97);
 
 /** CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID and NEWNET (clone(2)). */
 const NAMESPACES = 0x7e02_0000;
-/** CLONE_NEWTIME has a bit that means a signal to clone(2). */
+/** Adds CLONE_NEWTIME, whose bit is part of the exit signal in clone(2). */
 const UNSHARED = NAMESPACES | 0x80;
 /**
- * AF_UNIX, AF_INET, AF_INET6 and AF_NETLINK (which lists network interfaces). Others, AF_VSOCK above all, which leads
- * to the host of a virtual machine, are not kept apart by network namespaces.
+ * AF_UNIX, AF_INET, AF_INET6 and AF_NETLINK (which lists network interfaces). Network namespaces do not isolate other
+ * families, notably AF_VSOCK, which reaches the host of a virtual machine.
  */
 const FAMILIES = [1, 2, 10, 16];
-/** PER_LINUX, and the question for what it is (personality(2)). */
+/** PER_LINUX, and the value that queries the current personality (personality(2)). */
 const PERSONALITIES = [0, 0xffff_ffff];
 
-/** The program for an architecture by Node's name; null where there is none. */
+/** Returns the filter for a value of `process.arch`, or null if that architecture is unsupported. */
 export function filterFor(architecture: string): Uint8Array | null {
   return architecture === 'x64' || architecture === 'arm64' ? assemble(filterOf(architecture)) : null;
 }
@@ -47,14 +47,14 @@ function filterOf(architecture: Architecture): Statement[] {
   return [
     load(ARCHITECTURE),
     when('equal', AUDIT[architecture], 'ours'),
-    // Another architecture's calls have other numbers.
+    // The call numbers of another architecture differ, so they cannot be filtered.
     decide(KILL_PROCESS),
     label('ours'),
     load(NUMBER),
-    // So are those of x32, which begin at 2^30.
+    // This also catches x32 calls, whose numbers start at 2^30.
     when('above', LAST_CALL, 'missing'),
     ...numbers.map((number) => when('equal', number, 'refused')),
-    // Its flags lie in memory, where no filter can see them; libraries fall back on clone.
+    // The flags of clone3 are in memory, which a filter cannot read. Libraries fall back to clone.
     to('clone3', 'missing'),
     to('clone', 'clone'),
     to('unshare', 'unshare'),
