@@ -5,7 +5,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { ownPort } from '../support/own-port.ts';
 
-/** A port forward, such as a NAT or containers have: what comes to one address goes on to another port. */
+/** Forwards TCP connections to another port, as a NAT or a container runtime does. */
 async function forward(from: { readonly host: string; readonly port: number }, to: number) {
   const sockets = new Set<Socket>();
   const server = createServer((outer) => {
@@ -41,8 +41,8 @@ test('members find a node behind a port forward by what it announces, and anothe
     ['/ip6/::1/tcp/', '/ip4/127.0.0.3/tcp/'],
   );
   const [, , , , port] = (told[0] ?? '').split('/');
-  // It knows the second only, over IPv6, and has to find the first by the table of members.
-  // Nothing listens at its announced address, so the first cannot connect to it before it has dialled.
+  // The third node knows only the second, over IPv6, and must find the first in the member table. Nothing listens at
+  // its announced address, so the first cannot connect to it before it has dialled.
   const unreachable = ['--announce', `127.0.0.5:${await ownPort()}`];
   await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile, ...unreachable]);
   await cluster.untilVoters(3);

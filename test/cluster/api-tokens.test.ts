@@ -1,4 +1,4 @@
-/** Who may use the API of real daemons: programs from inside, other users, bearers of tokens. */
+/** API authentication on real daemons, for uploaded programs, local users and token holders. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -12,7 +12,10 @@ import { TestCluster } from '../support/daemon-process.ts';
 const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 const SANDBOXES = ['auto', 'off'] as const;
 
-/** Tries what a program must not: reads the token, looks, submits, uploads, removes a member, makes a token. */
+/**
+ * Attempts what a program must not do: read the token and API data, submit, upload, remove a member and create a
+ * token.
+ */
 const intruder = (url: string, tokenFile: string): string => `
 head -c 4 '${tokenFile}' 2>/dev/null || echo unread
 echo
@@ -37,10 +40,11 @@ describe('a program that asks the API of its node', () => {
       const { json } = await first.post('/submit?wait=300', body);
       assert.equal(json.state, 'succeeded', JSON.stringify(json));
       const [token, ...lines] = json.result.stdout.trim().split(/\s*\n/);
-      // Without a sandbox a program of the daemon's own user can read its files; the start warns of that.
+      // Without a sandbox, a program that runs as the daemon's user can read its files. The daemon warns of that at
+      // start.
       if (!first.logs.includes("programs run as the daemon's user")) assert.equal(token, 'unread');
       assert.equal(lines.length, 12, json.result.stdout);
-      // 000: the network is off, so there is nobody to ask.
+      // curl prints 000 when the program has no network.
       for (const line of lines) assert.match(line, json.result.isolation.network ? / 401$/ : / 000$/);
       assert.equal((await first.get('/runs')).json.runs.length, 1);
     });
@@ -176,7 +180,7 @@ test('a machine that only carries out runs submits, and has no say among members
   ] as const) {
     const init = { method, ...(body && { body: JSON.stringify(body) }) };
     const headers = { 'content-type': 'application/json' };
-    // By its own token at its own door, and at the master's.
+    // The worker's token is refused by both its own API and the master's.
     assert.equal((await worker.request(path, { ...init, headers })).status, 403, path);
     const authorization = `Bearer ${(await readFile(worker.apiTokenFile, 'utf8')).trim()}`;
     const atMaster = await first.request(path, { ...init, headers: { ...headers, authorization } });

@@ -1,4 +1,4 @@
-/** A backup of a cluster at work becomes another cluster, beside the first. */
+/** Restores the backup of a busy cluster as a second cluster, while the first keeps running. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { copyFile, writeFile } from 'node:fs/promises';
@@ -11,7 +11,7 @@ import { NODE, SLEEPER, UNTIL_WOKEN } from './programs.ts';
 
 const run = promisify(execFile);
 
-/** Prints its secret, and more than stays in the record of a run. */
+/** Prints its secret, and more output than a run record stores inline. */
 const TELLER = `
 import { readFileSync } from 'node:fs';
 console.log(readFileSync(process.env.FSCHED_SECRETS_DIR + '/WORD', 'utf8') + 'x'.repeat(100_000));
@@ -34,7 +34,7 @@ test('a cluster is backed up at work, restored elsewhere, and others join it the
   assert.match(over.result.stdout, /^abracadabrax{100000}\n$/);
   const waiting = await submit(first, 'sleeper', UNTIL_WOKEN);
 
-  // By way of a node that isn't master.
+  // Take the backup through a follower.
   const file = join(first.dataDir, 'cluster.backup');
   const { stdout } = await run(process.execPath, [BUNDLE, 'backup', file], { env: second.environment });
   assert.match(stdout, /cluster\.backup .*: 2 tasks and 2 runs\nencrypted secrets of teller; /);

@@ -11,10 +11,10 @@ import { eventually } from '../support/eventually.ts';
 
 const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 const OPTIONS = ['--llc', 'emulated', '--llc-geometry', '16x128KiB', '--background-profiling', 'idle'];
-/** Two of the sixteen are left to everything else. */
+/** Two of the sixteen ways are reserved for the rest of the system. */
 const WAYS = 14;
 
-/** With which the program is as fast as with all, to a twentieth. */
+/** The fewest ways with which the program is within 5 % of its time with all ways. */
 function fewestWays({ points }: { points: readonly { ways: number; mean_seconds: number }[] }): number {
   const best = points.at(-1)?.mean_seconds ?? 0;
   return points.find((point) => point.mean_seconds <= 1.05 * best)?.ways ?? 0;
@@ -35,7 +35,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
   });
 
   let uploads = 0;
-  /** Each under a name of its own: else it would be the task that it is already, with what was measured of it. */
+  /** Each upload has a new name. Otherwise it would resolve to the existing task, with its profiles. */
   const upload = (name: keyof typeof PROGRAMS): Promise<string> =>
     node.upload(name, readFileSync(compile(PROGRAMS[name], folder)), {
       command: `./${name}`,
@@ -64,8 +64,8 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
       ['cachegrind', null, WAYS, 131072],
     );
     assert.deepEqual([profile.input_size, half.input_size, half.note], [700, 350, null]);
-    // By address 350 KiB fit into three ways of 128 KiB, 700 KiB into six; where pages lie by chance it takes more. The
-    // program was started with the half.
+    // With contiguous addresses, 350 KiB fit into three ways of 128 KiB and 700 KiB into six. Random page placement
+    // needs more. The benchmark also ran the program at half the size.
     assert.deepEqual([fewestWays(half), fewestWays(profile)], [5, 9]);
     const times = new Map<number, number>(
       profile.points.map((point: { ways: number; mean_seconds: number }) => [point.ways, point.mean_seconds]),

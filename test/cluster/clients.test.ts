@@ -1,4 +1,4 @@
-/** Programs that speak REST as others wrote them: the documented example, and clients of the original. */
+/** REST clients that others wrote: the documented example, and clients of the original API. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
 const root = join(import.meta.dirname, '../..');
-/** Elsewhere `python3` may be a script that starts hundreds of processes first, each of which valgrind follows. */
+/** Another `python3` on PATH may be a shim that starts hundreds of processes, each of which valgrind would follow. */
 process.env.PATH = `/usr/bin:${process.env.PATH}`;
 const EXAMPLE = join(root, 'docs/examples/client.py');
 const FUNCTION = 'import sys\nprint(sum(range(int(sys.argv[1]))))\n';
@@ -80,7 +80,7 @@ test("the package's client compiles in a program of somebody else, and works the
   }
 });
 
-/** As Python's `requests` sends them, with the fields and in the order of the original's test client. */
+/** Sends requests as Python's `requests` does, with the fields and order of the original project's test client. */
 class OriginalClient {
   readonly #node: DaemonProcess;
   constructor(node: DaemonProcess) {
@@ -107,7 +107,7 @@ class OriginalClient {
       await this.#ask('/cluster/worker/list');
     return Object.values(workers).map(({ free_cache: free, total_cache: total }) => [free, total]);
   }
-  /** A part without a type of its own. */
+  /** The file part has no content type. */
   async newTask(fileName: string, content: string): Promise<string> {
     const line = 'd2d5a0b2c8f14c6d';
     const head = `Content-Disposition: form-data; name="file"; filename="${fileName}"`;
@@ -115,7 +115,7 @@ class OriginalClient {
     const headers = { 'content-type': `multipart/form-data; boundary=${line}` };
     return (await this.#ask('/controller/task/new', { method: 'POST', body, headers })).task_id;
   }
-  /** It sends sizes as text. */
+  /** The original client sends sizes as strings. */
   benchmark = (command: string, task_id: string, input_size: string) =>
     this.#post('/controller/task/benchmark', { task_id, command, input_size });
   run = (command: string, task_id: string, input_size: string) =>

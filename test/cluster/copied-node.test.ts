@@ -1,4 +1,4 @@
-/** The data directory of a voter was copied, and both are started: one vote must not be given twice. */
+/** Starts both a voter and a copy of its data directory. The two must not cast one vote twice. */
 import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -24,7 +24,7 @@ test('of two nodes with one identity the newer ends and says what to do, and hea
   assert.equal(copy.isUp, false);
   assert.ok(await isHealthy());
 
-  // The other way round nobody is where the voter was last, so it starts, and the members find out.
+  // In the opposite order, the previous address is unused. The node starts, and the members detect the duplicate.
   await voter.kill('SIGTERM');
   await copy.start();
   await eventually('the copy passes for the voter that has moved', isHealthy);

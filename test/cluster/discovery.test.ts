@@ -17,7 +17,7 @@ test('members found by a name in DNS, also after all have other addresses', {
   const hosts = (net: number) => [1, 2, 3].map((node) => `127.0.${net}.${node}`);
   const address = (host: string) => `/ip4/${host}/tcp/${port}`;
   const door = ['--join', `dns:members.example:${port}`];
-  // The third is this name's, too, before anybody is there: it joins through another answer than itself.
+  // The name also lists nodes that have not started, so a joining node must skip those and its own address.
   names.set({ 'members.example': hosts(8).toReversed() });
   const [first = '', ...others] = hosts(8);
   await cluster.add(['--listen', address(first)], undefined, names.command);
@@ -43,7 +43,7 @@ test('members found on the LAN let in who has their token', { skip: NO_OWN_LAN }
   await using cluster = await TestCluster.create();
   using lan = await OwnLan.open();
   const first = await cluster.add(['--mdns'], undefined, lan.command);
-  // Of another cluster, and heard as well.
+  // This node of another cluster is discovered too.
   await cluster.add(['--mdns'], undefined, lan.command);
   const flags = ['--join', 'mdns', '--token-file', first.tokenFile];
   const joined = await cluster.add(flags, undefined, lan.command);

@@ -14,7 +14,7 @@ async function submit(node: DaemonProcess, count: number): Promise<readonly stri
   return replies.map(({ json }) => json.run_id);
 }
 
-/** Of these runs those that `node` carries out, once all are carried out. */
+/** Waits until all these runs are running, and returns those that are on `node`. */
 const runsOn = (
   node: DaemonProcess,
   via: DaemonProcess,
@@ -56,7 +56,7 @@ test('a node that is stopped waits for its runs; a second signal gives them to o
   const master = await cluster.master();
   const leaver = await cluster.follower();
   await master.upload('sleeper.mjs', SLEEPER, { command: NODE });
-  // One for each CPU of the cluster: what is given back finds no room elsewhere, and has to wait.
+  // One run per CPU of the cluster, so that returned runs find no capacity elsewhere and stay queued.
   const ids = await submit(master, 3 * availableParallelism());
   const there = await runsOn(leaver, master, ids);
   assert.ok(there.length > 0, 'nothing ran on the node');
@@ -65,7 +65,7 @@ test('a node that is stopped waits for its runs; a second signal gives them to o
   await eventually('the node to wait', () => /waiting for runs/.test(leaver.logs));
   assert.ok(leaver.isUp);
   assert.match(await (await fetch(`${leaver.rest}/readyz`)).text(), /being stopped/);
-  // Signals within a moment are one key press.
+  // Signals in quick succession count as one key press.
   await new Promise((resolve) => setTimeout(resolve, 500));
   process.kill(leaver.pid, 'SIGTERM');
   assert.equal(await exited, 0);

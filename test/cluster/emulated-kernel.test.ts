@@ -1,4 +1,4 @@
-/** Whole nodes on an emulated kernel that lacks what it has to give, loses groups, and outlives the daemon. */
+/** Whole nodes on an emulated kernel that runs out of resources, loses groups, and outlives the daemon. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -81,7 +81,7 @@ class Node implements AsyncDisposable {
     return (await this.call('/submit', { method: 'POST', body, headers })).run_id;
   }
 
-  /** Wakes it, and gives its result. */
+  /** Wakes the run and returns its result. */
   // biome-ignore lint/suspicious/noExplicitAny: a test reads whatever JSON it expects
   async end(runId: string): Promise<any> {
     const over = eventually('the end of the run', async () => {
@@ -98,7 +98,7 @@ class Node implements AsyncDisposable {
     return this.end(await this.submit(1));
   }
 
-  /** What the runs of all domains have their ways by, as the cluster hears it. */
+  /** Returns how each run holds its ways, as the cluster view reports it. */
   async holds(): Promise<string[]> {
     const { llc } = (await this.call('/cluster')).members[0];
     return llc.flatMap(({ runs }: { runs: { hold: string }[] }) => runs.map(({ hold }) => hold)).sort();
@@ -108,7 +108,7 @@ class Node implements AsyncDisposable {
     return (await this.kernel.list('')).filter((name) => name.startsWith('fsched-'));
   }
 
-  /** Nothing of ours is in the kernel, and everything that the node had to lend it has to lend. */
+  /** Asserts that no fsched group is left in the kernel, and that all ways are free again. */
   async assertClean(freeWays: number): Promise<void> {
     await eventually('all ways free', async () => (await this.freeWays()) === freeWays);
     assert.deepEqual(await this.groups(), []);
@@ -140,7 +140,7 @@ describe('a node whose kernel', () => {
     const [group] = await node.groups();
     assert.ok(group !== undefined && !group.endsWith('pool'), group);
     const result = await node.end(second);
-    // The weakest that it had is what is recorded.
+    // The result records the weakest enforcement that the run had.
     assert.match(result.enforcement_reason, /would be shared/);
     await node.assertClean(free);
   });

@@ -1,4 +1,4 @@
-/** Who follows events goes on at another node when a master dies, and misses nothing. */
+/** An event subscriber resumes at another node when the master dies, and misses nothing. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -27,7 +27,7 @@ test('events go on through the loss of a master, at any node, each once and with
   await master.kill('SIGKILL');
   const next = await cluster.master();
   const lastId = first.at(-1)?.id ?? 0;
-  // While nobody listened more has happened, and more happens while somebody does.
+  // Some events happen while no client is connected, and more while one is.
   await upload(next, names.slice(6, 9));
   const other = cluster.up.find((node) => node !== follower);
   assert.ok(other);

@@ -54,7 +54,7 @@ test('a program that runs while its master dies hands its result to the next one
     assert.equal(result.stdout, 'started\ndone\n');
     const then = before.get(result.id);
     assert.ok(then, 'the run that was asked for, not another one');
-    // Those of the dead master's own worker had to begin anew; the others were not disturbed.
+    // A run on the dead master's own worker had to restart. Runs on other nodes were not affected.
     assert.equal(result.attempts, then.node === master.peer ? 2 : 1);
     assert.notEqual(result.node, master.peer);
   }

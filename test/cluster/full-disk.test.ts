@@ -1,4 +1,6 @@
-/** Disks that fill up under real daemons: none of them ends, and what filled the disk is not handed on. */
+/**
+ * Fills the disks of real daemons. No daemon may exit, and the run that filled a disk is not retried on another node.
+ */
 import assert from 'node:assert/strict';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
@@ -10,12 +12,12 @@ import { NO_SMALL_DISK, SmallDisk } from '../support/small-disk.ts';
 import { NODE } from './programs.ts';
 
 const MIB = 1024 ** 2;
-/** Its working directories would lie elsewhere where programs run as another user without a sandbox. */
+/** Pins the work directory to the disk. It would be elsewhere if programs ran as another user without a sandbox. */
 const flagsOf = (disk: SmallDisk): readonly string[] => [
   ...['--disk-reserve', '32MiB', '--work-dir', join(disk.path, 'work')],
 ];
 
-/** Writes as much as there is room for, and stays. */
+/** Writes until the disk is full, and keeps running. */
 const FILLER = `
 const fs = require('node:fs');
 const step = Buffer.alloc(1024 * 1024, 7);
@@ -29,7 +31,7 @@ for (;;) {
 }
 `;
 
-/** To the last byte. */
+/** Fills the disk to the last byte. */
 async function fill(path: string): Promise<void> {
   for (let size = MIB; size > 0; size >>= 1) {
     for (;;) {
@@ -73,7 +75,7 @@ test('a run that fills the disk of a voter fails, once, and takes neither it nor
   assert.equal(run.json.attempts, 1, 'it is not handed on');
   assert.ok(cluster.nodes.every((node) => node.isUp));
   assert.equal((await health(await cluster.master())).term, term, 'the cluster kept its master');
-  // All of them take runs again, by themselves.
+  // All nodes accept runs again without intervention.
   await eventually('room everywhere', async () =>
     (await Promise.all(cluster.nodes.map(health))).every(({ status }) => status === 'ok'),
   );
@@ -112,13 +114,13 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
     return reply.status === 200 && reply.json.health.state === 'degraded' && reply;
   });
   assert.match(json.health.reasons.join(), /node-1 .*the disk of .* is full/);
-  // The log goes on, in what was kept for it; the run waits for room.
+  // The log keeps growing in its reserve, while the run waits for free space.
   const large = { function_name: 'hello', parameters: { input_size: 1, text: 'x'.repeat(200_000) } };
   const waiting = await node.post('/submit', large);
   assert.equal(waiting.status, 202, JSON.stringify(waiting.json));
   const runId = waiting.json.run_id;
 
-  // What is left is filled, too, and nothing can be written any more: it waits, and lives.
+  // With the reserve filled too, log writes block, but the node stays up.
   await fill(hog);
   void node.post('/submit', large).catch(() => undefined);
   await eventually('the log to wait', async () =>
@@ -128,7 +130,7 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   assert.equal((await health(node)).status, 'disk_full');
   assert.equal(await node.kill('SIGTERM'), 0, 'and it can be stopped');
 
-  // A full disk is no reason not to start, if there is anything to give up.
+  // A node starts on a full disk if it can delete its ballast.
   await rm(hog);
   await node.start();
   await eventually('the ballast again', async () => existsSync(join(node.dataDir, 'ballast')));

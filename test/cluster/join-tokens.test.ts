@@ -13,7 +13,7 @@ import { ownPort } from '../support/own-port.ts';
 
 const FOUNDING = 'the founding token of a cluster';
 
-/** A cluster of one whose log has these tokens, and files that hold them. */
+/** Starts a one-node cluster whose log has these join tokens, and writes a file for each. */
 async function clusterWith<T extends string>(tokens: Readonly<Record<T, Partial<JoinToken>>>) {
   const cluster = await TestCluster.create();
   const dataDir = cluster.nextDataDir;
@@ -44,7 +44,7 @@ async function clusterWith<T extends string>(tokens: Readonly<Record<T, Partial<
   return { cluster, files, joining, textOf };
 }
 
-/** What the node that could not start said. */
+/** Returns the error message of a start that must fail. */
 const refusal = (start: Promise<unknown>): Promise<string> =>
   start.then(
     () => assert.fail('it started'),
@@ -61,7 +61,7 @@ test('of two that come at the same time, each at another member, one is let in b
   assert.match(String(refused[0]?.reason), /limit of uses/);
   const { members } = (await cluster.first.get('/cluster')).json;
   assert.equal(members.length, 3);
-  // Nor does it matter whom one asks.
+  // A follower enforces the limits too.
   assert.match(await refusal(joining('one', second)), /limit of uses/);
   assert.match(await refusal(joining('late', second)), /token has expired/);
 });

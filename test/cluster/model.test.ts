@@ -1,4 +1,4 @@
-/** The predictor in a cluster of three real daemons. What needs weights is skipped where the program has none. */
+/** The predictor in a cluster of three real daemons. Tests that need weights are skipped if the build has none. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,13 +9,13 @@ import { type DaemonProcess, type Reply, TestCluster } from '../support/daemon-p
 import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
-/** Sleeps for as long as its parameters say, whatever its input size: a program that changes its behaviour. */
+/** Sleeps for the time in its parameters, regardless of its input size, so that its behaviour can drift. */
 const MOODY = `
 const { sleepMs } = JSON.parse(process.env.FSCHED_PARAMETERS);
 setTimeout(() => console.log('done'), sleepMs);
 `;
 
-/** Long beside what a busy machine takes to start a program. */
+/** Much longer than a loaded machine needs to start a program. */
 const SLOW_MS = 4000;
 
 interface ModelNode {
@@ -145,7 +145,7 @@ describe('a model that learns in a cluster', { skip: missingTools() }, () => {
       assert.equal(reply.status, 200, JSON.stringify(reply.json));
     }
     const begun = await follower.request('/predictor/model/train', { method: 'POST' });
-    // It may have begun by itself with the fourth task.
+    // Training may have started automatically after the fourth task.
     assert.ok([202, 409].includes(begun.status), JSON.stringify(begun.json));
     const trained = await eventually('an outcome', async () => {
       const view = (await follower.get('/predictor/model')).json;

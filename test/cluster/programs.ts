@@ -1,4 +1,4 @@
-/** Little programs that tests upload; Node runs them, because it is surely there. */
+/** Small programs that tests upload. They run on Node, which is always installed. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { readEnvironment } from '../../node/os/procfs.ts';
@@ -28,10 +28,10 @@ function done() {
 }
 `;
 
-/** An input size of a sleeper that sleeps until it is woken, however slow the machine. */
+/** An input size with which a sleeper never wakes by itself, however slow the machine is. */
 export const UNTIL_WOKEN = 3_600_000;
 
-/** Echoes what it was given. */
+/** Prints its input size and parameters. */
 export const ECHO = `
 let text = '';
 process.stdin.on('data', (chunk) => { text += chunk; }).on('end', () => {
@@ -39,7 +39,7 @@ process.stdin.on('data', (chunk) => { text += chunk; }).on('end', () => {
 });
 `;
 
-/** Processes of a run that live. */
+/** Returns the pids of a run's live processes. */
 export function processesOf(runId: string): number[] {
   const pids = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
@@ -47,7 +47,7 @@ export function processesOf(runId: string): number[] {
   return pids.filter((pid) => readEnvironment(pid)?.includes(`FSCHED_RUN_ID=${runId}\0`));
 }
 
-/** Wakes the sleepers of these runs, also those that are started again meanwhile, until `work` is done. */
+/** Keeps waking the sleepers of these runs, including restarted attempts, until `work` settles. */
 export async function wakeUntil<T>(work: Promise<T>, runIds: readonly string[]): Promise<T> {
   let over = false;
   const end = work.finally(() => {
@@ -61,7 +61,9 @@ export async function wakeUntil<T>(work: Promise<T>, runIds: readonly string[]):
   return end;
 }
 
-/** Whether it catches SIGUSR2 already, which would end it otherwise (proc_pid_status(5)). */
+/**
+ * Whether the process has installed its SIGUSR2 handler, without which the signal would kill it (proc_pid_status(5)).
+ */
 function canWake(pid: number): boolean {
   try {
     const caught = /^SigCgt:\s*([0-9a-f]+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];

@@ -1,4 +1,4 @@
-/** Clusters that have lost what they can't do without, and what people then make of the rest. */
+/** Recovery of clusters that have lost their quorum or their log. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
@@ -47,7 +47,7 @@ test('of three voters two are lost for ever: the last one goes on by itself, and
   assert.equal(run.status, 200, JSON.stringify(run.json));
   const trail = (await left.get('/audit')).json.entries;
   assert.ok(trail.some(({ action }: { action: string }) => action === 'recover'));
-  // One of the lost comes back after all: it finds no majority, and isn't let in here.
+  // A lost voter returns. It has no majority, and the recovered cluster does not admit it.
   await lost.start();
   assert.equal((await left.get('/cluster')).json.members.length, 1);
   assert.notEqual((await lost.get('/healthz')).json.master, left.peer);
@@ -60,7 +60,7 @@ test('of three voters two are lost for ever: the last one goes on by itself, and
   await eventually('all tables', async () => (await namesOf(joined)).includes('kept'));
 });
 
-/** In the file that LevelDB writes to, which has the newest entries. */
+/** Corrupts LevelDB's write-ahead log, which holds the newest entries. */
 async function flipByte({ dataDir }: DaemonProcess, at: number): Promise<void> {
   const directory = join(dataDir, 'log');
   const [name = ''] = (await readdir(directory)).filter((file) => file.endsWith('.log'));
@@ -85,7 +85,7 @@ test('a voter whose log is damaged gets it from the others, and they lose nothin
   const isTrusted = async (): Promise<boolean> =>
     !JSON.stringify((await damaged.get('/healthz')).json).includes('its log was damaged');
   await eventually('its vote', isTrusted);
-  // Now it is needed.
+  // With the master gone, the election needs the repaired voter.
   await master.kill('SIGKILL');
   const next = await cluster.master();
   assert.equal((await namesOf(next)).length, 5);

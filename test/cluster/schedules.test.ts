@@ -1,4 +1,4 @@
-/** Takes up to a minute, of which it waits all but a few seconds: no schedule comes more often. */
+/** Takes up to a minute, almost all of it waiting, because a minute is the shortest schedule interval. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
@@ -10,7 +10,7 @@ test('a schedule outlives the master that took it, and each time that is due has
   const master = await cluster.master();
   await master.upload('squares.mjs', SQUARES, { command: NODE });
   const asked = { name: 'each-minute', function_name: 'squares', cron: '* * * * *', missed: 'all' };
-  // A master refuses until it has heard that all members know schedules.
+  // The master refuses until all members have reported that they support schedules.
   const made = await eventually('the schedule', async () => {
     const { status, json } = await master.post('/schedules', { ...asked, parameters: { input_size: 4 } });
     return status === 201 && json;

@@ -1,6 +1,6 @@
 /**
- * Secrets go through all that a cluster does, with every log line there is, and are looked for wherever anything is
- * kept or told.
+ * Passes secrets through every cluster operation at debug log level, and then searches all files, logs and responses
+ * for them.
  */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
@@ -14,7 +14,7 @@ import { NODE, processesOf, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
 const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Tells what it was handed by hashes, and sleeps for INPUT_SIZE milliseconds or until it is woken. */
+/** Prints the hashes of its secrets, and sleeps for INPUT_SIZE milliseconds or until it is woken. */
 const PROGRAM = `
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ const timer = setTimeout(() => process.exit(0), Number(process.argv[2]));
 process.on('SIGUSR2', () => process.exit(0));
 `;
 
-/** Random, so that compression on disk leaves it as it is. */
+/** The values are random, so that compression on disk cannot hide them from the search. */
 const [SHARED, OWN, TOKEN] = [48, 48, 48].map((size) => randomBytes(size)) as [Buffer, Buffer, Buffer];
 const encoded = (secrets: Record<string, Buffer>): Record<string, string> =>
   Object.fromEntries(Object.entries(secrets).map(([name, value]) => [name, value.toString('base64')]));
@@ -200,7 +200,7 @@ describe('secrets in a cluster', () => {
       ...cluster.nodes.map(({ name, logs }) => [`log of ${name}`, logs] as const),
       ...answers.map((text) => ['answer', text] as const),
     ];
-    // That it looks where things are.
+    // Check that the search covers places that do contain the task's data.
     for (const name of ['/log/', 'log of', 'answer'])
       assert.ok(
         places.some(([where, text]) => where.includes(name) && text.includes(task)),
@@ -209,7 +209,7 @@ describe('secrets in a cluster', () => {
     for (const [where, text] of places)
       for (const value of [SHARED, OWN, TOKEN])
         for (const form of formsOf(value)) assert.ok(!text.includes(form), `a secret is in ${where}`);
-    // Nor the key, but in its own file.
+    // The cluster key must appear only in its own file.
     const key = await keyOf(master);
     for (const [where, text] of places.filter(([path]) => !path.endsWith('/cluster-key')))
       for (const form of formsOf(Buffer.from(key, 'hex')))
@@ -217,7 +217,7 @@ describe('secrets in a cluster', () => {
   });
 });
 
-/** As one might come across it. */
+/** The encodings in which a secret might leak. */
 const formsOf = (value: Buffer): string[] => [
   value.toString('latin1'),
   value.toString('hex'),

@@ -1,4 +1,4 @@
-/** A cluster whose logs forget: who was away, who joins and who starts again has all there is none the less. */
+/** With compacted logs, a member that was away, joins or restarts still gets the whole state. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
@@ -26,7 +26,7 @@ test('members that the log no longer reaches get on by the state of the master',
   assert.match(away.logs, /snapshot installed/);
   const joined = await cluster.join();
   await cluster.untilStatesAreEqual();
-  // The others forget, too: nobody has the beginning any more.
+  // The other nodes compact too, so no log still has its first entries.
   for (const node of cluster.nodes) {
     await eventually(`a short log of ${node.name}`, () => /log compacted|snapshot installed/.test(node.logs));
     await node.kill('SIGKILL');

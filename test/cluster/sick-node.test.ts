@@ -1,4 +1,4 @@
-/** A node that lacks what runs need, beside one that has it; and runs whose nodes die. */
+/** Nodes that lack an interpreter or the launcher, and runs whose nodes die. */
 import assert from 'node:assert/strict';
 import { chmod, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
 
-/** A node has joined a moment before the master hears what it has, and until then there is no other node for a run. */
+/** The master learns a node's capacity shortly after it joins, and cannot place runs there before that. */
 const untilBothAreHeard = (cluster: TestCluster) =>
   eventually('both to be heard', async () => {
     const { members } = (await (await cluster.master()).get('/cluster')).json;
@@ -40,7 +40,7 @@ test('runs whose interpreter one node lacks all succeed on the other, and health
         ['succeeded', 'hello\n', able?.peer],
         JSON.stringify(json),
       );
-    // More than one node has room for: some were tried where they can't be started.
+    // The runs exceed one node's capacity, so some were first tried where they cannot start.
     assert.ok(replies.some(({ json }) => json.attempts > 1));
     await eventually('health that names the node', async () => {
       const { health } = (await master.get('/cluster')).json;

@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => rm(folder, { recursive: true }));
 
-/** Opening a FIFO to write succeeds at once only where somebody reads. */
+/** A non-blocking open of a FIFO for writing succeeds only if it has a reader. */
 function isRead(path: string): boolean {
   try {
     closeSync(openSync(path, constants.O_WRONLY | constants.O_NONBLOCK));
@@ -44,9 +44,9 @@ for (const option of ['token-file', 'api-token-file', 'config']) {
     const ended = once(node, 'exit');
     try {
       await eventually('it reads the FIFO', () => isRead(path));
-      // A process that waits in open(2) for a writer doesn't end by these: its exit waits for that thread.
+      // A process that blocks in open(2) would survive these signals, because its exit waits for that thread.
       node.kill('SIGTERM');
-      // Two within 400 ms count as one.
+      // Two signals within 400 ms count as one.
       await delay(500);
       node.kill('SIGTERM');
       const [code, signal] = await ended;

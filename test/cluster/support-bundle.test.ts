@@ -12,7 +12,7 @@ import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-proce
 const PLANTED = 'a secret that was planted in the environment';
 const OF_A_FUNCTION = 'a secret of a function';
 
-/** The texts of an archive by their names, once nothing of `secrets` was found in any of its bytes. */
+/** Asserts that no byte sequence of `secrets` is in the archive, and returns its texts by name. */
 async function open(file: string, secrets: readonly (string | Buffer)[]) {
   const packed = await readFile(file);
   const archive = gunzipSync(packed);
@@ -42,7 +42,7 @@ test('a support bundle tells of a node with a master, without one, and when it i
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };
   await node.upload('f.sh', 'echo', { command: 'sh', name: 'f', secrets: JSON.stringify(secret) });
-  // Started again, its log goes to a file, as under many a supervisor.
+  // After the restart its log goes to a file, as under many supervisors.
   await node.kill('SIGKILL');
   const logFile = join(node.dataDir, '..', 'node.log');
   await node.start(['--log-level', 'debug'], openSync(logFile, 'a'));

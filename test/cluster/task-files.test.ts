@@ -1,4 +1,4 @@
-/** What becomes of the files of tasks when disks, people or `DELETE /tasks` lay hands on them. */
+/** Task files that are damaged, archived or deleted. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { chmod, open, readFile } from 'node:fs/promises';
@@ -12,7 +12,9 @@ import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN } from './programs.ts';
 const sha256 = createHash('sha256').update(SQUARES).digest('hex');
 const fileOn = ({ dataDir }: DaemonProcess): string => join(dataDir, 'blobs', sha256);
 
-/** Another program in its place, that ends as well. Its node may notice, and drop the file, before this is done. */
+/**
+ * Replaces the file with another program that also exits. The node may notice and drop the file before this returns.
+ */
 async function overwrite(node: DaemonProcess): Promise<void> {
   await chmod(fileOn(node), 0o600);
   await using file = await open(fileOn(node), 'r+');

@@ -1,10 +1,10 @@
-/** Tenants share real daemons: each sees its own, has what it may have, and keeps its place when the master dies. */
+/** Tenants on real daemons: isolation, quotas, and queue order across a master failover. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
-/** Ends when it is told to: by its standard input, which says which run it is. */
+/** Sleeps briefly and then echoes its standard input, which identifies the run. */
 const PROGRAM = 'sleep 0.2\ncat\n';
 
 test('two tenants, a limit of one run, and the master is killed', async () => {
@@ -17,7 +17,7 @@ test('two tenants, a limit of one run, and the master is killed', async () => {
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
     });
-  // Members tell only with their next notice that they know tenants.
+  // Members report their support for tenants only with their next capacity notice.
   await eventually('a tenant', async () => (await put('acme', { limits: { runs: 1 } })).status === 200);
   const made = await first.post('/tokens', { kind: 'api', scope: 'submit', tenant: 'acme' });
   assert.equal(made.status, 201, JSON.stringify(made.json));

@@ -8,7 +8,7 @@ import { Authority, noCertificates } from '../support/certificates.ts';
 import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
-/** Its troubles as its health tells them, and the serial number of the certificate that it showed. */
+/** Returns the node's health warnings and the serial number of the certificate that it presented. */
 const ask = ({ rest, apiTokenFile }: DaemonProcess, ca: string) =>
   new Promise<{ troubles: string; serial: string }>((resolve, reject) => {
     const headers = { authorization: `Bearer ${readFileSync(apiTokenFile, 'utf8').trim()}` };

@@ -8,7 +8,7 @@ import { TraceCollector } from '../support/trace-collector.ts';
 import { NODE } from './programs.ts';
 
 const CLIENT = { trace: '4bf92f3577b34da6a3ce929d0e0e4736', span: '00f067aa0ba902b7' };
-/** Whatever a program starts belongs to the same trace. */
+/** Prints the trace context that the program would pass on to its own calls. */
 const TELLER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
 
 test('a run is one tree over all nodes, from the variable of its client to that of its program', async () => {
@@ -17,7 +17,7 @@ test('a run is one tree over all nodes, from the variable of its client to that 
   const follower = await cluster.follower();
   await follower.upload('teller.mjs', TELLER, { command: NODE });
   const environment = { ...follower.environment, TRACEPARENT: `00-${CLIENT.trace}-${CLIENT.span}-01` };
-  // Until the master has heard that all members keep it in their tables, a run belongs to a trace of its own.
+  // Until all members have reported that they store trace contexts, a run starts its own trace.
   const spans = await eventually('a whole tree', async () => {
     const { stdout } = await promisify(execFile)(
       process.execPath,
@@ -31,7 +31,7 @@ test('a run is one tree over all nodes, from the variable of its client to that 
     if (run.traceId !== CLIENT.trace) return null;
     const [, trace, program] = result.stdout.trim().split('-');
     await eventually('its program', () => collector.spans.find(({ spanId }) => spanId === program));
-    // Each node tells its own, when it is their turn.
+    // Each node exports its own spans on its own schedule.
     return eventually('all that lies between', () => {
       const told = collector.spans.filter(({ traceId }) => traceId === trace);
       const known = new Set([CLIENT.span, ...told.map(({ spanId }) => spanId)]);

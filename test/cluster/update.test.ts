@@ -1,6 +1,5 @@
 /**
- * A cluster that is updated one node after the other, as docs/compatibility.md has it. It needs the program of an older
- * version, which there is where somebody built one:
+ * A rolling upgrade, as docs/compatibility.md describes it. It needs the bundle of an older version:
  *
  *     git worktree add ../older 6155459 && ln -s "$PWD/node_modules" ../older/
  *     (cd ../older && node cli/bin/build.mjs)
@@ -58,7 +57,7 @@ test('nodes are updated one after the other, the master last, and the cluster go
     assert.equal(await node.kill('SIGTERM'), 0);
     await startWith(node, BUNDLE);
     await cluster.master();
-    // By whichever version leads, on whichever has room, and told by all.
+    // Every node must serve a run, whichever version leads or executes it.
     for (const each of cluster.nodes) await run(each);
     await runAsTenant(node);
     runs += 1;

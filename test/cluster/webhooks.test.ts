@@ -27,7 +27,7 @@ test('a run that is over is told by the next master when the first could not', a
     await using cluster = await TestCluster.of(3, ['--allow-dial', '127.0.0.0/8']);
     const master = await cluster.master();
     await master.upload('squares.mjs', SQUARES, { command: NODE });
-    // A master refuses until it has heard that all members know webhooks.
+    // The master refuses until all members have reported that they support webhooks.
     await eventually('the webhook', async () => {
       const body = { name: 'ci', url, secret: secret.toString('base64') };
       return (await master.post('/webhooks', body)).status === 201;

@@ -15,7 +15,7 @@ import { domainOf } from '../builders/nouns.ts';
 import { eventually } from '../support/eventually.ts';
 import { Fleet, type Node, notice } from '../unit/mesh/fleet.ts';
 
-/** Publishes until each of `to` has heard: a neighbourhood forms a moment after the connection. */
+/** Publishes until every node in `to` has received a notice. The gossip mesh forms shortly after connecting. */
 async function heard(from: Node, to: readonly Node[], sequence: number) {
   for (let round = 0; ; round += 1) {
     from.mesh.publishCapacity(notice(from.mesh.id, sequence + round));
@@ -32,7 +32,7 @@ async function heard(from: Node, to: readonly Node[], sequence: number) {
 }
 
 test('sixteen nodes on one address hear the capacity of each, as it was said', async () => {
-  // Gossipsub by itself ignores who shares its address with fourteen others.
+  // By default, gossipsub ignores a peer that shares its address with fourteen others.
   await using fleet = await Fleet.of(16);
   await fleet.form();
   await Promise.all(
@@ -80,7 +80,7 @@ test('a member that speaks for another, or nonsense, is not heeded', async () =>
   liar.mesh.publishCapacity({ ...notice(liar.mesh.id, 2001), load1: Number.NaN });
   const overfull = [domainOf({ ways: 1, freeWays: 2 })];
   liar.mesh.publishCapacity({ ...notice(liar.mesh.id, 2002), domains: overfull });
-  // In order behind them, so that they were judged before.
+  // Messages arrive in order, so the invalid ones were handled before this one.
   await heard(liar, [listener], 3000);
   assert.deepEqual(
     listener.recorder.notices.filter(({ sequence }) => sequence >= 2000 && sequence < 3000),
@@ -110,7 +110,7 @@ test('a member that floods is heard a little, then not at all, and others are he
     flooder.services.gossip.subscribe(capacityTopic('test'));
     await flooder.dial(multiaddr(a.mesh.addresses()[0] ?? ''));
     await a.recorder.until(() => a.recorder.isConnected(id) && a.recorder.isConnected(b.mesh.id));
-    // Its own: on the other one it is told, and that may take its time to close.
+    // Check the flooder's own stream. The one on which it receives may take longer to close.
     const hasStream = () =>
       flooder
         .getConnections()
@@ -120,7 +120,7 @@ test('a member that floods is heard a little, then not at all, and others are he
           ),
         );
     await eventually('gossip has a stream', hasStream);
-    // Large ones, which count for more: a slow machine can't sign small ones much faster than they are allowed.
+    // Large notices use more of the allowance. A slow machine cannot sign small ones much faster than the limit.
     const share = { attempt: 1, domain: 0, ways: 1, hold: 'counted', mask: null, sensitive: true } as const;
     const runs = Array.from({ length: 400 }, (_, i) => ({
       ...share,
@@ -132,13 +132,13 @@ test('a member that floods is heard a little, then not at all, and others are he
     for (; hasStream(); sequence += 1) {
       const bytes = encode(CapacityNotice, { ...notice(id, sequence), runs });
       await flooder.services.gossip.publish(capacityTopic('test'), bytes).catch(() => {});
-      // Both ends are in this process: now it is the other's turn.
+      // Both ends are in this process, so yield to let the receiver run.
       if (sequence % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
       assert.ok(sequence < 100_000, 'it floods and is listened to');
     }
     await heard(b, [a], 1);
     const count = a.recorder.notices.filter(({ node }) => node === id).length;
-    // What an author may say, at once and in each second, however long a busy machine took for it.
+    // One author's burst allowance plus its rate, over the time that the test actually took.
     const most = 2 + MAX_MESSAGE_BYTES / 4096 + (32 * (performance.now() - begun)) / 1000;
     assert.ok(count > 0 && count <= most, `${count} of ${sequence} notices were heard, ${most} may be`);
   } finally {
@@ -146,7 +146,7 @@ test('a member that floods is heard a little, then not at all, and others are he
   }
 });
 
-/** A host that says by gossip whatever it likes. */
+/** A libp2p host that can publish arbitrary gossip. */
 function gossiping(): Promise<Libp2p<{ gossip: GossipSub; identify: unknown }>> {
   return createLibp2p<{ gossip: GossipSub; identify: unknown }>({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },

@@ -1,4 +1,4 @@
-/** A real browser, where one is installed, that fails the test for what a page complains of. */
+/** Drives an installed browser, and collects the page errors that fail a test. */
 import { execFileSync } from 'node:child_process';
 import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
@@ -11,7 +11,7 @@ function findChromium(): string | null {
     try {
       return execFileSync('sh', ['-c', 'command -v "$0"', name], { encoding: 'utf8' }).trim();
     } catch {
-      // The next, then.
+      // Try the next candidate.
     }
   }
   return null;
@@ -22,17 +22,17 @@ const executablePath = findChromium();
 export const WITHOUT_BROWSER: string | false =
   executablePath === null && 'no browser here (apt-get install chromium)';
 
-/** Tests run as root, and under users whom the kernel lets make no sandbox. */
+/** Chromium's sandbox is off, because tests run as root or as users who may not create one. */
 export const launchBrowser = (): Promise<Browser> =>
   chromium.launch({ executablePath: executablePath ?? '', args: ['--no-sandbox'] });
 
 export interface Visit {
   readonly page: Page;
-  /** Scripts that failed, and what the policy of the page has forbidden. */
+  /** Script errors and content security policy violations. */
   readonly complaints: readonly string[];
 }
 
-/** As through a proxy, so that whoever runs the tests is asked for a token. */
+/** Opens the page as if through a proxy, so that even the local user must give a token. */
 export async function visit(browser: Browser, url: string, token: string): Promise<Visit> {
   const context = await browser.newContext({ extraHTTPHeaders: { 'x-forwarded-for': '192.0.2.1' } });
   context.setDefaultTimeout(HANG_MS);
@@ -40,7 +40,7 @@ export async function visit(browser: Browser, url: string, token: string): Promi
   const complaints: string[] = [];
   page.on('pageerror', (error) => complaints.push(String(error.stack)));
   page.on('console', (message) => {
-    // What a node refuses, and that it is away, the page tells by itself.
+    // Failed requests are not errors here, because the page itself reports refusals and an unreachable node.
     if (message.type() === 'error' && !message.text().startsWith('Failed to load resource'))
       complaints.push(message.text());
   });
@@ -51,9 +51,9 @@ export async function visit(browser: Browser, url: string, token: string): Promi
   return { page, complaints };
 }
 
-/** Rules of accessibility that the page breaks seriously, with where. */
+/** Returns the page's serious accessibility violations and their locations. */
 export async function barriers(page: Page): Promise<readonly string[]> {
-  // By the debugger: the policy of the page lets no other script in.
+  // axe is injected through the debugger, because the content security policy blocks other scripts.
   await page.evaluate(axe.source);
   return page.evaluate(
     `axe.run(document).then(({ violations }) => violations

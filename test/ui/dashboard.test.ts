@@ -32,7 +32,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     await form.getByLabel('Input size').fill('600');
     await form.getByRole('button', { name: 'Run' }).click();
     await state('running');
-    // What a program writes is text, whatever it looks like.
+    // A program's output is shown as text, even if it looks like HTML.
     await page.getByText(WORDS).waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await state('cancelled');

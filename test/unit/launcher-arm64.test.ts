@@ -1,4 +1,4 @@
-/** The launcher that the package brings for arm64 keeps what is promised of one, as far as it can be emulated elsewhere. */
+/** Runs the launcher's contract tests on the shipped arm64 build, as far as emulation allows. */
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EMULATOR, whyNotEmulated } from '../support/qemu.ts';

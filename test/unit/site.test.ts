@@ -1,4 +1,4 @@
-/** What the site of the documents is made by, without VitePress. */
+/** Tests the code that generates the documentation site, without VitePress. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { readOpenApi } from '../../site/rest/document.ts';
 import { restPages } from '../../site/rest/pages.ts';
 import { SCOPE_OF } from './rest/routes.ts';
 
-/** A repository of two documents and a picture; the others of its files have no page. */
+/** Rewrites links in a repository with two documents and a picture. Its other files have no page. */
 function relinked(text: string, from = 'docs/a.md') {
   const needed: string[] = [];
   const known = {

@@ -1,4 +1,4 @@
-/** What is promised of programs holds also where the launcher can't be had: the same tests, started from the daemon. */
+/** Runs the same process tests without the native launcher, with programs spawned directly by the daemon. */
 process.env.TEST_LAUNCHER = 'none';
 await import('./worker/launch.test.ts');
 await import('./worker/kill.test.ts');

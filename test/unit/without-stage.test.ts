@@ -1,11 +1,11 @@
 /**
- * What is promised of sandboxes holds also where the launcher has to build each of them whole (`node/launcher/mount-template.c`),
- * because it may not enter what it has built before.
+ * Runs the same sandbox tests where the launcher may not enter its prebuilt mount template, and so has to build each
+ * sandbox from scratch.
  */
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 
-/** A service may be without this right (CAP_SYS_CHROOT in capabilities(7)). */
+/** A service may lack this capability (CAP_SYS_CHROOT in capabilities(7)). */
 const UNDER = ['setpriv', '--bounding-set', '-sys_chroot'];
 
 const isRoot = process.geteuid?.() === 0;

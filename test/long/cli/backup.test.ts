@@ -1,4 +1,4 @@
-/** `fsched backup`: a file appears under its name whole, or stays as it was. */
+/** `fsched backup` either replaces its target with a complete file or leaves it unchanged. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** A node that sends these bytes, and then ends its answer, breaks it off or says nothing more. */
+/** A node that sends these bytes, and then ends the response, resets it or stalls. */
 async function nodeThat(ends: 'ends' | 'breaks' | 'waits', bytes: Uint8Array) {
   const server = createServer((_request, response) => {
     response.write(bytes, () => {

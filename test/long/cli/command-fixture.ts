@@ -31,7 +31,7 @@ export async function fsched(
   return { ...ended, seen: node.seen };
 }
 
-/** A node whose answers take their own way. */
+/** A fake node with a custom request handler. */
 export async function serving(listener: RequestListener) {
   let asked = 0;
   const server = createServer((request, response) => {

@@ -188,7 +188,7 @@ describe('other commands', () => {
   }, async () => {
     const file = join(folder, 'large');
     await writeFile(file, Buffer.alloc(32 * 2 ** 20));
-    // It would close the connection after five seconds by itself.
+    // By default, the server would close the connection after five seconds.
     const server = createServer({ keepAliveTimeout: 0 }, (_request, response) => {
       response.writeHead(413).end(JSON.stringify({ message: 'too large', code: 'TOO_LARGE' }));
     });
@@ -358,7 +358,7 @@ describe('other commands', () => {
         return;
       }
       response.writeHead(200, { 'content-type': 'text/event-stream' });
-      // In two pieces, of which the second breaks off; a position without data counts.
+      // The stream comes in two chunks, and the second is cut off. An id without data still advances the position.
       const text = `retry: 1000\nid: 7\n\nid: 41\ndata: ${JSON.stringify(runEnded)}\n\n:\nid: 42\n\nid: 4`;
       if (after === undefined) {
         response.write(text.slice(0, 50), () => response.write(text.slice(50), () => response.destroy()));

@@ -60,7 +60,7 @@ describe('completion', () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
-  /** As the shell would call it for a line that ends in the last of `words`. */
+  /** Calls the completion as the shell would for a line that ends with the last of `words`. */
   const ASK: Readonly<Record<Shell, (words: readonly string[]) => readonly string[]>> = {
     bash: (words) => [
       '--norc',

@@ -1,4 +1,4 @@
-/** Answers of a node as its schemas describe them. */
+/** Sample API responses that match the schemas. */
 import type {
   AuditTrail,
   Cluster,
@@ -293,7 +293,7 @@ export const model: Model = {
     { id: `${PEER}2`, name: 'beta', alive: false, version: null, backend: 'cpu' },
   ],
   training: {
-    // In the middle of an hour: however long the tests take, its age in hours stays the same.
+    // Five and a half hours ago, so that its age in whole hours stays the same while the tests run.
     running: { since: new Date(Date.now() - 5.5 * 3_600_000).toISOString(), tasks: 4, points: 30 },
     last: 'version 2 was accepted',
   },

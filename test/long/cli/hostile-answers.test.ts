@@ -1,6 +1,6 @@
 /**
- * What answers may be anyone: a server that means harm, or an honest node that passes on what a program or a member
- * said. Nothing of it may move a person's cursor, hide text, turn the direction of writing or answer in their place.
+ * Responses are untrusted: the server may be hostile, or an honest node may relay text from a program or a member. No
+ * response may move the cursor, hide text, change the writing direction or make the terminal send input.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
@@ -12,13 +12,16 @@ import { cluster, explanation, health, model, result, run, runEnded, task, taskD
 import { Bundle } from './run-cli.ts';
 
 const ESC = '\u001b';
-/** Clears the screen, sets the title, asks the terminal for an answer (CSI in C1), turns the line, hides, ends a line. */
+/**
+ * Clears the screen, sets the title, queries the terminal (C1 CSI), reverses the direction, hides text and ends a
+ * line.
+ */
 const HARM = `${ESC}[2J${ESC}]0;owned\u0007\u009b6n\u202eexe\u2066\u200b\u200f\u061c\ufeff\u{e0041}\u007f\r\n\b`;
 const HARMFUL_CHARACTERS =
   '\\u0000-\\u0009\\u000b-\\u001f\\u007f-\\u009f\\u061c\\u200b\\u200e\\u200f\\u2028-\\u202e\\u2060-\\u206f\\ufeff\\u{e0000}-\\u{e007f}';
 const HARMFUL = new RegExp(`[${HARMFUL_CHARACTERS}]`, 'u');
 
-/** Each string with harm in it; with `numbers` they are strings too. */
+/** Appends the escapes to every string. With `numbers`, numbers become such strings too. */
 function poison(value: unknown, numbers: boolean): unknown {
   if (typeof value === 'string') return `${value}${HARM}`;
   if (typeof value === 'number') return numbers ? `${value}${HARM}` : value;
@@ -72,7 +75,7 @@ function factOf(path: string): unknown {
   return { message: 'done' };
 }
 
-/** Answers everything, with harm; `numbers` and `refuses` are set by the test. */
+/** Responds to every request with poisoned data. The test sets `numbers` and `refuses`. */
 class HostileServer implements AsyncDisposable {
   numbers = false;
   refuses = false;
@@ -89,7 +92,7 @@ class HostileServer implements AsyncDisposable {
     } else if (url.searchParams.get('format') === 'svg') response.end(SVG);
     else {
       const fact = factOf(url.pathname);
-      // Names that a command looks for stay what they are.
+      // The names that a command looks up stay unchanged.
       const named = url.pathname === '/tasks' ? { name: 'sort', task_id: 't' } : {};
       const body = poison(fact, this.numbers) as { tasks?: object[] };
       if (body.tasks) body.tasks = body.tasks.map((each) => ({ ...each, ...named }));
@@ -159,7 +162,7 @@ const PRINTS_OUTPUT = new Set([
   'watch run123',
 ]);
 
-/** Whether numbers are harmful text, everything is refused, JSON is asked for. */
+/** Each row says whether numbers are poisoned, whether every request is refused, and whether --json is used. */
 const TRIES = [
   [false, false, false],
   [false, false, true],
@@ -177,7 +180,7 @@ describe('a hostile server', () => {
         const args = [...command.split(' '), '--api', hostile.url, ...(json ? ['--json'] : [])];
         const { stdout, stderr } = await bundle.run(args, { FSCHED_DEBUG: numbers ? '1' : '' });
         const what = `${args.join(' ')}: ${JSON.stringify(stdout)} ${JSON.stringify(stderr)}`;
-        // A program's output, standard error too, goes to a pipe as it is.
+        // A program's output, including its standard error, is written to a pipe unchanged.
         if (!PRINTS_OUTPUT.has(command) || refuses) {
           assert.doesNotMatch(lines(stdout), HARMFUL, what);
           assert.doesNotMatch(lines(stderr), HARMFUL, what);
@@ -227,7 +230,7 @@ function atTerminal(args: readonly string[]): Promise<string> {
 }
 
 describe('what a program wrote', { skip: hasTerminal ? false : 'there is no working script(1) here' }, () => {
-  // Lines end with CR LF at a terminal; progress is drawn in place by our own sequences.
+  // A terminal ends lines with CR LF, and the CLI uses its own escape sequences for progress and colour.
   const OURS = new RegExp(`${ESC}\\[(\\d+A\\r${ESC}\\[J|\\d+m)|\\r\\n`, 'g');
 
   for (const command of COMMANDS) {

@@ -16,7 +16,7 @@ let folder: string;
 before(() => {
   bundle = new Bundle();
   folder = mkdtempSync(join(tmpdir(), 'fsched-join-'));
-  // What the line starts tells how it was started.
+  // A fake `fsched` that prints its arguments.
   writeFileSync(join(folder, 'fsched'), '#!/bin/sh\nprintf "%s\\n" "$@"\n');
   chmodSync(join(folder, 'fsched'), 0o755);
 });
@@ -25,7 +25,7 @@ after(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** Members at these addresses, the first of them not the master. */
+/** Runs join-command against members with these addresses. The second member is the master. */
 async function tell(addresses: readonly (readonly string[])[], ...flags: string[]) {
   const members = addresses.map((told, index) => ({
     ...member,
@@ -42,7 +42,7 @@ async function tell(addresses: readonly (readonly string[])[], ...flags: string[
   return { ...ended, asked: JSON.parse(node.seen[1]?.body ?? '{}') };
 }
 
-/** What a shell makes of the line. */
+/** Runs the line in a shell, and returns the arguments that `fsched` received. */
 const typed = (line: string): string[] => {
   const env = { PATH: `${folder}:${process.env.PATH}` };
   return execFileSync('sh', ['-c', line], { cwd: folder, env, encoding: 'utf8' }).trim().split('\n');

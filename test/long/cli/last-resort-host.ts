@@ -1,4 +1,4 @@
-/** Run by `last-resort.test.ts`: a daemon in which something goes wrong that nobody thought of. */
+/** Run by `last-resort.test.ts`: a daemon that hits an unhandled error. */
 import pino from 'pino';
 import { endOnMistakes } from '../../../cli/last-resort.ts';
 import { makeLogStream } from '../../../cli/log-stream.ts';

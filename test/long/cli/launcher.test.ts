@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 const bin = fileURLToPath(new URL('../../../cli/bin/', import.meta.url));
 
-/** Loaded before the launcher, it makes this Node look old; the launcher's child does not get it. */
+/** When preloaded, this makes the launcher see an old Node version. The launcher's child does not inherit it. */
 const LOOK_OLD = `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.1.0'})`;
 
 const PROGRAM = `
@@ -137,7 +137,7 @@ describe('launcher', () => {
     const child = installed.spawn(['wait']);
     await once(child.stdout, 'data');
     child.kill('SIGKILL');
-    // The program holds the pipe as well: it ends when both are gone.
+    // The program holds the pipe too, so it closes only when both processes have exited.
     assert.equal(await text(child.stdout), '');
   });
 

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { readableLine } from '../../../cli/log-lines.ts';
 
-/** As at a terminal without colours. */
+/** Formats a log line as for a terminal without colours. */
 const shown = (fields: object): string =>
   readableLine(`${JSON.stringify(fields)}\n`, new PassThrough()).replace(/^\d\d:\d\d:\d\d\.\d{3}/, 'TIME');
 

@@ -26,7 +26,7 @@ test('there are such words for every endpoint that a refusal names', () => {
   const sources = globSync('node/{master,membership,rest,service}/**/*.ts', { cwd: ROOT });
   const said = sources.flatMap((name) =>
     [...readFileSync(join(ROOT, name), 'utf8').matchAll(/[^`'"]*(?:GET|see) \/[a-z/]+ ?(?:lists|tells)?/g)]
-      // Where an id follows, it is one.
+      // A trailing slash is followed by an id in the real message.
       .map(([clause]) => clause.replace(/\/$/, `/${ID}`))
       .filter((clause) => /lists|tells|see \//.test(clause)),
   );

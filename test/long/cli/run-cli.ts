@@ -8,12 +8,12 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { BUNDLE } from '../../support/daemon-process.ts';
 
-/** The one package that isn't in the bundle. */
+/** The only package that is not in the bundle. */
 const BESIDE = 'node_modules/classic-level';
 
 /**
- * The program that `npm test` has built, for a person with an empty home. It lies as users have it, apart from the
- * packages of this clone: what is missing in the bundle is missing here.
+ * The program that `npm test` has built, run with an empty home directory. It is copied away from this clone's
+ * node_modules, as users have it, so anything that the bundle lacks is missing here too.
  */
 export class Bundle implements Disposable {
   readonly program: string;
@@ -53,7 +53,7 @@ export interface Seen {
   readonly body: string;
 }
 
-/** Answers by `METHOD /path` (query left out); 404 for the rest. Keeps what it was asked. */
+/** Responds by `METHOD /path`, ignoring the query, and otherwise with 404. It records every request. */
 export class FakeNode implements AsyncDisposable {
   readonly seen: Seen[] = [];
   readonly #answers: Readonly<Record<string, FakeAnswer>>;

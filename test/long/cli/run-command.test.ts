@@ -9,7 +9,7 @@ import { cluster, result, run, task } from './fixtures.ts';
 import { type FakeAnswer, FakeNode } from './run-cli.ts';
 
 describe('Ctrl-C while a run is waited for', () => {
-  /** Ends it once the node was asked for `request`. */
+  /** Interrupts the command once the node has received `request`. */
   async function interrupted(
     args: readonly string[],
     answers: Readonly<Record<string, FakeAnswer>>,

@@ -6,7 +6,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const signals = fileURLToPath(new URL('../../../cli/signals.ts', import.meta.url));
-/** Never stops by itself after the first signal. */
+/** A program that keeps running after the first signal. */
 const PROGRAM = `
 import { onInterrupt } from ${JSON.stringify(signals)};
 onInterrupt(() => console.log('first'));
@@ -26,7 +26,7 @@ describe('onInterrupt', () => {
     await first;
     assert.equal(child.exitCode, null);
     const ended = once(child, 'exit');
-    // The window in which two signals are one press has to pass; every further signal is harmless.
+    // Keep signalling until the window in which signals count as one press has passed. Extra signals are harmless.
     const press = setInterval(() => child.kill('SIGINT'), 100);
     const [code] = await ended;
     clearInterval(press);

@@ -19,7 +19,7 @@ describe('the CLI by https', { skip: noCertificates }, () => {
     authority[Symbol.dispose]();
   });
 
-  /** What `fsched model` says to a server with such a certificate. */
+  /** Runs `fsched model` against a server with such a certificate. */
   async function ask(wishes: CertificateWishes, args: readonly string[], environment = {}) {
     const { certFile, keyFile } = authority.issue(wishes);
     const server = createServer(

@@ -1,4 +1,4 @@
-/** Tokens by the command line: which it shows to whom, and which it makes. */
+/** Which token the CLI sends to which server, and the commands that manage tokens. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -105,7 +105,7 @@ describe('which token is shown', () => {
 
   test("a node's own token goes to no other machine", async () => {
     const data = await dataDir('of-the-node');
-    // Reached by a name that is not the loopback's own: for all that is known, it may be elsewhere.
+    // These host names are not loopback names, so the CLI must assume that they are remote.
     await using node = await FakeNode.start(STATUS);
     const port = new URL(node.url).port;
     for (const api of [`http://0.0.0.0:${port}`, `http://0:${port}`]) {

@@ -87,7 +87,7 @@ function draw(view: Partial<View> = {}, size = AT_24, scene: Partial<Scene> = {}
   return drawFrame({ ...all, view: { ...FIRST_VIEW, ...view } }, size);
 }
 
-/** Keys by their names, or characters. */
+/** Presses keys, which are given by name or as characters. */
 function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes: readonly Wish[] } {
   let view = from;
   const wishes: Wish[] = [];
@@ -228,7 +228,7 @@ describe('fsched top', () => {
   ] as const)
     test(`leaves the terminal as it was, ended by ${how}`, { skip: !hasTerminal }, async () => {
       await using node = await FakeNode.start(answers);
-      // What the terminal is like afterwards tells the shell that it belongs to.
+      // The terminal's own shell prints its settings afterwards.
       const top = `'${process.execPath}' '${bundle.program}' top --api ${node.url}`;
       const command = `stty rows 24 cols 80; ${top} & echo "pid=$!"; fg >/dev/null; echo "status=$?"; stty -a`;
       const env = { PATH: process.env.PATH, HOME: '/nonexistent', TERM: 'xterm', SHELL: '/bin/bash' };

@@ -23,7 +23,7 @@ const waiting: RunDetail = {
 };
 const running: RunDetail = { ...run, state: 'running', finished_at: null, result: null };
 
-/** One answer after the other, the last for ever. */
+/** Returns the responses in order, and then repeats the last one. */
 const inTurn = (...answers: readonly FakeAnswer[]): FakeAnswer => {
   let asked = 0;
   return () => {

@@ -12,7 +12,7 @@ after(() => bundle[Symbol.dispose]());
 
 const BEGAN_MS = Date.parse('2025-01-31T12:00:00.000Z');
 const at = (seconds: number): string => new Date(BEGAN_MS + 1000 * seconds).toISOString();
-/** Four that came at once, of which each took a second on one of the node's two CPUs. */
+/** Four runs that were submitted together. Each took one second on one of the node's two CPUs. */
 const runs = Array.from(
   { length: 4 },
   (_, index): Run => ({

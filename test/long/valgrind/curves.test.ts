@@ -44,7 +44,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     return reading.value;
   }
 
-  /** Slowdown by ways, as a benchmark would measure it. */
+  /** Returns the slowdown for each number of ways, as a benchmark would measure it. */
   async function curve(program: string, size: number): Promise<Map<number, number>> {
     const binary = compile(program, folder);
     const points: { ways: number; seconds: number[] }[] = [];
@@ -67,7 +67,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
   test('an array that is swept in a cycle falls off a cliff where it fits', async (t) => {
     const slowdown = await curve(PROGRAMS.sweep, 700);
     t.diagnostic(shown(slowdown));
-    // 700 KiB and a little are 6 ways of 128 KiB.
+    // Slightly more than 700 KiB needs 6 ways of 128 KiB.
     assert.ok((slowdown.get(4) ?? slowdown.get(5) ?? 0) > 2);
     assert.ok((slowdown.get(6) ?? slowdown.get(7) ?? 9) < 1.05);
     assert.ok(slowdown.size <= 8);

@@ -1,4 +1,4 @@
-/** Executions for the dataset: needs valgrind, and for the committed numbers the same tools as then. */
+/** Measurements for the data set. They need valgrind, and the committed numbers need the tools that produced them. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -130,7 +130,7 @@ describe('the committed numbers', { skip: await otherTools() }, () => {
       const execution = { program, inputSize: curve.inputSize };
       const counts = await measure(execution, { tool, scratch: folder, signal });
       const again = curveOf(execution, counts, table.value.geometry);
-      // Python looks up who owns its script, and when it was written: how many instructions that takes is by the digits.
+      // Python looks up its script's owner and modification time, and the instruction count depends on their digits.
       const tolerance = each.language === 'python' ? 1e-3 : 1e-9;
       assert.equal(again.points.length, curve.points.length);
       for (const [at, { seconds }] of again.points.entries()) {

@@ -1,4 +1,4 @@
-/** Valgrind's tool for arm64, which the package brings, emulated: what it counts of a program for such machines. */
+/** Runs the shipped arm64 valgrind tool under emulation, and checks its counts for an arm64 program. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ test("valgrind's tool for arm64 counts what a program there misses", {
   try {
     const program = compile(PROGRAMS.sweep, folder, ['aarch64-linux-gnu-gcc', '-static']);
     const valgrind = join(folder, 'valgrind');
-    // Valgrind itself only chooses the tool, and says where it lies.
+    // The valgrind launcher only selects the tool and passes its own path, so a script can replace it.
     const script = `#!/bin/sh\nVALGRIND_LAUNCHER=$0 exec ${EMULATOR} '${TOOL}' "$@"\n`;
     await writeFile(valgrind, script, { mode: 0o755 });
     const outcome = await executeOnce({ valgrind, folder, program: TOOL, others: [] }, [program, '700'], {
@@ -30,7 +30,7 @@ test("valgrind's tool for arm64 counts what a program there misses", {
     const [counts, ...others] = outcome.processes.value;
     assert.ok(counts !== undefined && others.length === 0, outcome.said);
     const [large, small] = [2048, 512].map((kib) => missesOfSize(counts, kib * KIB) / (700 * 16));
-    // Twelve rounds; to clear the memory may be one more.
+    // The program makes twelve passes, and zeroing the memory may add one.
     assert.ok((large ?? 9) < 1.2 && (small ?? 0) > 11.5 && (small ?? 0) < 13.5, `${large} ${small}`);
   } finally {
     await rm(folder, { recursive: true });

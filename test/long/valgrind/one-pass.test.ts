@@ -1,4 +1,4 @@
-/** The tool for valgrind that tells a whole curve by one execution, held against one execution by cachegrind each. */
+/** Compares the valgrind tool that measures a whole curve in one execution with one cachegrind execution per point. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
@@ -23,7 +23,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
   let tool: OnePassTool;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'fsched-onepass-'));
-    // Found by a link, as on a search path that somebody put together: its parts lie beside what the link leads to.
+    // valgrind is found through a symbolic link on PATH, and its files are beside the link's target.
     const { stdout } = await run('which', ['valgrind']);
     await symlink(stdout.trim(), join(folder, 'valgrind'));
     const valgrind = await findValgrind(folder);

@@ -13,10 +13,10 @@ import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { OWN_USER } from '../isolation/machine.ts';
 
-/** Of a machine without a launcher. */
+/** Simulates a machine without a launcher. */
 const NONE: typeof openLauncher = async () => fail('there is no C compiler');
 
-/** What is found, by name. */
+/** Runs the doctor, and returns a lookup of its findings by name. */
 async function examined(
   changes: Partial<NodeConfig> = {},
   searchPath = process.env.PATH ?? '',
@@ -169,7 +169,7 @@ describe('the doctor', () => {
         assert.match(missing.message, /does not exist/);
         await writeFile(file, 'short', { mode: 0o600 });
         assert.match((await withoutTools({ [key]: file }))(what).message, / 5 characters/);
-        // One of the API crosses in a header: `start` refuses it as well.
+        // An API token is sent in a header, so it cannot contain a space. `start` refuses it too.
         await writeFile(file, `${'a'.repeat(16)} ${'b'.repeat(16)}`);
         const spaced = (await withoutTools({ [key]: file }))(what);
         assert.equal(spaced.state, key === 'apiTokenFile' ? 'failed' : 'ok');

@@ -45,7 +45,7 @@ export function contentOf(root: string, directory = root): Record<string, string
 interface BenchOptions {
   readonly maxBytes?: number;
   readonly mountPoints?: MountPoints;
-  /** Allowed besides the bench's own. */
+  /** Registries to allow in addition to the mock. */
   readonly registries?: readonly string[];
 }
 
@@ -71,7 +71,7 @@ export async function storeBench({ maxBytes = 2 ** 26, mountPoints, registries =
     const parsed = value(parseImageReference(reference));
     return node.store.resolve(parsed, credentials, [OWN_ARCHITECTURE], signal);
   }
-  /** What a node is told to pull. */
+  /** Builds the pull request that a node receives. */
   async function pullOf(reference: string, credentials: RegistryCredentials | null = null) {
     const { variants, sha256 } = value(await resolve(reference, credentials));
     const source = value(parseImageReference(reference));

@@ -32,7 +32,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
   const { stateStore, apply, clock, scheduler, statusCache } = world;
   apply({ type: 'feature-level', level, members: ids });
   for (const task of tasks) apply({ type: 'task-create', task });
-  /** Nodes that the master no longer hears. */
+  /** Nodes whose heartbeats no longer reach the master. */
   const silent = new Set<string>();
   clock.every(1000, () => {
     for (const each of notices)

@@ -1,4 +1,4 @@
-/** What comes in with the packages: whose scripts run at an install, and what is told of what is shipped. */
+/** Supply-chain checks: which packages may run install scripts, and the bill of materials. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
