@@ -26,13 +26,13 @@ async function forward(from: { readonly host: string; readonly port: number }, t
   };
 }
 
-test('members find a node behind a port forward by what it announces, and another by IPv6', async () => {
+test('members reach one node through its announced port forward, and another over IPv6', async () => {
   await using cluster = await TestCluster.create();
   const [inside, outside] = [await ownPort(), await ownPort()];
   using door = await forward({ host: '127.0.0.4', port: outside }, inside);
   const announced = `127.0.0.4:${outside}`;
   const first = await cluster.add(['--listen', `127.0.0.1:${inside}`, '--announce', announced]);
-  assert.equal(first.meshTarget, announced, 'it tells no other address');
+  assert.equal(first.meshTarget, announced, 'it advertises only the announced address');
   const both = ['--listen', '[::1]:0', '--listen', '127.0.0.3:0'];
   const second = await cluster.join(both);
   const told = (await second.inspect()).node.mesh;
@@ -46,7 +46,7 @@ test('members find a node behind a port forward by what it announces, and anothe
   const unreachable = ['--announce', `127.0.0.5:${await ownPort()}`];
   await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile, ...unreachable]);
   await cluster.untilVoters(3);
-  await eventually('both others come by way of the forward', () => door.connections() >= 2);
+  await eventually('both other nodes to connect through the forward', () => door.connections() >= 2);
   const { members } = (await second.get('/cluster')).json;
   assert.deepEqual(members.find((row: { id: string }) => row.id === first.peer).addresses, [
     `/ip4/127.0.0.4/tcp/${outside}`,

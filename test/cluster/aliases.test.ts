@@ -35,7 +35,7 @@ const LIVE = '/functions/web/aliases/live';
 const invoke = (name: string, event = {}, via = node, headers = {}) =>
   via.post(`/functions/${name}/invoke`, event, headers);
 
-test('a canary gets its share, is judged by its own figures and logs, and is promoted', async () => {
+test('a canary gets its share of calls, has its own statistics and logs, and can be promoted', async () => {
   await user.ok('alias', 'set', 'web@live', '1', '--canary', '2=50%');
   const served = { 1: 0, 2: 0 };
   while (served[1] < 3 || served[2] < 3) {

@@ -30,9 +30,9 @@ for api in '${url}' '${url.replace('127.0.0.1', '[::ffff:127.0.0.1]')}'; do
 done
 `;
 
-describe('a program that asks the API of its node', () => {
+describe('a program that calls the API of its node', () => {
   for (const sandbox of SANDBOXES) {
-    test(`gets nothing with --sandbox ${sandbox}`, async () => {
+    test(`is denied with --sandbox ${sandbox}`, async () => {
       await using cluster = await TestCluster.of(1, ['--sandbox', sandbox]);
       const { first } = cluster;
       await first.upload('intruder.sh', intruder(first.rest, first.apiTokenFile), { command: 'sh' });
@@ -51,7 +51,7 @@ describe('a program that asks the API of its node', () => {
   }
 });
 
-test('a fresh node makes a token for its owner only, tells nobody, and keeps it', async () => {
+test('a new node creates an owner-only API token, never logs it, and keeps it across a restart', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const token = (await readFile(first.apiTokenFile, 'utf8')).trim();
@@ -75,7 +75,7 @@ test('a fresh node makes a token for its owner only, tells nobody, and keeps it'
   assert.ok(!first.logs.includes(token.slice(1)));
 });
 
-test('the token of each node holds at each other, and goes with its member', async () => {
+test("a node's API token works on every node until that member is removed", async () => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   const follower = await cluster.follower();
@@ -87,7 +87,7 @@ test('the token of each node holds at each other, and goes with its member', asy
   assert.equal(stranger.status, 401, JSON.stringify(stranger.json));
 });
 
-test('--api-token-file names another place for it', async () => {
+test('--api-token-file sets the location of the token', async () => {
   await using cluster = await TestCluster.create();
   const folder = await mkdtemp(join(tmpdir(), 'fsched-token-'));
   const file = join(folder, 'token');
@@ -98,7 +98,7 @@ test('--api-token-file names another place for it', async () => {
   assert.equal((await first.request('/cluster', { headers: { authorization } })).status, 200);
 });
 
-test('a token works everywhere as soon as it is told, as far as its scope goes, and nowhere once it is revoked', async () => {
+test('a new token works on every node at once, within its scope, and on none after it is revoked', async () => {
   await using cluster = await TestCluster.of(3, ['--log-level', 'debug']);
   const [master, follower] = [await cluster.master(), await cluster.follower()];
   const fsched = async (...args: string[]) =>
@@ -160,7 +160,7 @@ test('a token works everywhere as soon as it is told, as far as its scope goes, 
   assert.notEqual(master, follower);
 });
 
-test('a machine that only carries out runs submits, and has no say among members and tokens', async () => {
+test('the token of a worker-only member can submit runs, but cannot manage members or tokens', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const made = await first.post('/tokens', { kind: 'join', role: 'worker' });
@@ -193,8 +193,8 @@ test('a machine that only carries out runs submits, and has no say among members
   });
 });
 
-describe('the curl lines of the original', () => {
-  test('need no token of who runs the node, where programs run as others', async () => {
+describe('the curl commands of the original API', () => {
+  test("need no token from the node's own user, if programs run as other users", async () => {
     await using cluster = await TestCluster.of(1);
     const { first } = cluster;
     const curl = (...args: string[]) =>

@@ -52,7 +52,7 @@ test('arrays on one node', async (t) => {
     assert.deepEqual([page.results.length, page.results[0].stdout, page.next], [2, '1003\n', 5]);
   });
 
-  await t.test('a closed pipe loses no items, and other runs still find room', async () => {
+  await t.test('a closed pipe loses no items, and other runs are still admitted', async () => {
     const child = start('--array', '1-100000', ...NEVER);
     child.stdout.destroy();
     assert.equal((await once(child, 'exit'))[0], 0);
@@ -80,32 +80,35 @@ test('arrays on one node', async (t) => {
     assert.equal((await node.post(`/arrays/${json.array_id}/retry-failed`, {})).status, 409);
   });
 
-  await t.test('an interrupt names the array, which other tenants cannot reach', async () => {
-    const child = start('--array', '1-3000', ...NEVER);
-    await once(child.stdout, 'data');
-    child.kill('SIGINT');
-    const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-    const { array_id: id } = await newest();
-    assert.equal(exitCode, 130);
-    assert.match(stderr, new RegExp(`all 3000 items were accepted.*array cancel ${id}`));
-    const headers = { 'fsched-tenant': 'other' };
-    for (const [method, path] of [
-      ['GET', ''],
-      ['GET', '/items'],
-      ['GET', '/results'],
-      ['POST', '/cancel'],
-      ['POST', '/retry-failed'],
-      ['DELETE', ''],
-    ] as const)
-      assert.equal((await node.request(`/arrays/${id}${path}`, { method, headers })).status, 404, path);
-    assert.equal((await node.post(`/arrays/${id}/items`, { offset: 0, items: [1] }, headers)).status, 404);
-    assert.equal((await node.request('/arrays', { headers })).json.total, 0);
-    const [{ run_id }] = (await node.get(`/arrays/${id}/items`)).json.items;
-    assert.equal(
-      (await node.post('/runs/cancel', { run_ids: [run_id] }, headers)).json.runs[0].code,
-      'NOT_FOUND',
-    );
-  });
+  await t.test(
+    'an interrupted submission prints the id of its array, which other tenants cannot access',
+    async () => {
+      const child = start('--array', '1-3000', ...NEVER);
+      await once(child.stdout, 'data');
+      child.kill('SIGINT');
+      const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
+      const { array_id: id } = await newest();
+      assert.equal(exitCode, 130);
+      assert.match(stderr, new RegExp(`all 3000 items were accepted.*array cancel ${id}`));
+      const headers = { 'fsched-tenant': 'other' };
+      for (const [method, path] of [
+        ['GET', ''],
+        ['GET', '/items'],
+        ['GET', '/results'],
+        ['POST', '/cancel'],
+        ['POST', '/retry-failed'],
+        ['DELETE', ''],
+      ] as const)
+        assert.equal((await node.request(`/arrays/${id}${path}`, { method, headers })).status, 404, path);
+      assert.equal((await node.post(`/arrays/${id}/items`, { offset: 0, items: [1] }, headers)).status, 404);
+      assert.equal((await node.request('/arrays', { headers })).json.total, 0);
+      const [{ run_id }] = (await node.get(`/arrays/${id}/items`)).json.items;
+      assert.equal(
+        (await node.post('/runs/cancel', { run_ids: [run_id] }, headers)).json.runs[0].code,
+        'NOT_FOUND',
+      );
+    },
+  );
 
   await t.test('forcing the deletion of a function cancels its arrays', async () => {
     await user.ok('task', 'delete', 'echo', '--force');

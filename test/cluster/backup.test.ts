@@ -17,7 +17,7 @@ import { readFileSync } from 'node:fs';
 console.log(readFileSync(process.env.FSCHED_SECRETS_DIR + '/WORD', 'utf8') + 'x'.repeat(100_000));
 `;
 
-test('a cluster is backed up at work, restored elsewhere, and others join it there', async () => {
+test('a backup of a busy cluster is restored elsewhere, and new nodes join the restored cluster', async () => {
   await using cluster = await TestCluster.of(2);
   const { first } = cluster;
   const [, second] = cluster.nodes as [DaemonProcess, DaemonProcess];
@@ -51,7 +51,7 @@ test('a cluster is backed up at work, restored elsewhere, and others join it the
   assert.deepEqual(json.tasks.map(({ name }: { name: string }) => name).sort(), ['sleeper', 'teller']);
   assert.equal((await founder.get(`/runs/${over.run_id}`)).json.result.stdout, over.result.stdout);
   assert.equal((await submit(founder, 'teller', 1, '?wait=300')).result.stdout, over.result.stdout);
-  await eventually('the run that was not over, carried out again', async () => {
+  await eventually('the unfinished run to execute again', async () => {
     const { state, node } = (await founder.get(`/runs/${waiting.run_id}`)).json;
     return state === 'running' && node === founder.peer;
   });

@@ -48,11 +48,11 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
       env: node.environment,
     });
 
-  test('the node says by what it can measure', async () => {
+  test('the node reports its profilers', async () => {
     assert.deepEqual((await node.get('/cluster')).json.members[0].profilers, ['cachegrind', 'wallclock']);
   });
 
-  test('a curve with a cliff; then runs get their ways from it', async () => {
+  test('a benchmark finds a cliff in the curve, and later runs get their ways from that curve', async () => {
     const task = await upload('sweep');
     const request = { command: './sweep', task_id: task, input_size: 700 };
     const reply = await node.post('/controller/task/benchmark', request);
@@ -74,7 +74,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal(times.size, WAYS);
     const { runs } = (await node.get(`/runs?task_id=${task}`)).json;
     const sizes = runs.map((run: { input_size: number }) => run.input_size);
-    assert.deepEqual(sizes, [350, 350, 700, 700], 'at each size one run by itself, and one for the curve');
+    assert.deepEqual(sizes, [350, 350, 700, 700], 'each size has one plain run and one profiled run');
     for (const run of runs) {
       assert.deepEqual([run.purpose, run.state, run.ways], ['benchmark', 'succeeded', 1]);
       if (run.measure === null || run.input_size === 350) continue;
@@ -95,7 +95,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(json.result.enforcement_reason, /would be enforced/);
   });
 
-  test('what compiles while it runs is timed, and the profile says why', async () => {
+  test('a JIT-compiled program is timed instead of simulated, and the profile says why', async () => {
     const task = await node.upload('one.mjs', 'console.log(1)');
     const request = { command: process.execPath, task_id: task, input_size: 1 };
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
@@ -104,7 +104,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(profile.note, /node compiles while it runs/);
   });
 
-  test('a command that starts several programs: the profile says what was measured', async () => {
+  test('the profile of a command with several processes says what was measured', async () => {
     const task = await node.upload('many.sh', 'for i in 1 2 3; do /bin/true; done');
     const request = { command: 'sh', task_id: task, input_size: 1 };
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
@@ -113,7 +113,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(profile.note, /^[45] processes were measured and added up; most of it \(\d+ %\) is .*\S/);
   });
 
-  test('a profiler that is nowhere is 422 with a sentence', async () => {
+  test('a profiler that no node has is refused with 422', async () => {
     const task = await upload('arithmetic');
     const request = { command: './arithmetic', task_id: task, input_size: 1, profiler: 'resctrl' };
     const reply = await node.post('/controller/task/benchmark', request);
@@ -121,7 +121,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(reply.json.message, /no node can measure with resctrl/);
   });
 
-  test('a client that hangs up cancels: nothing runs any more, nothing is kept', async () => {
+  test('a client that disconnects cancels its benchmark, which frees its ways and stores no profile', async () => {
     const task = await upload('arithmetic');
     const request = { command: './arithmetic', task_id: task, input_size: 400_000_000 };
     const client = new AbortController();
@@ -152,7 +152,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual(await profiles(task), []);
   });
 
-  test('fsched benchmark --json: the answer and the profile', async () => {
+  test('fsched benchmark --json prints the response and the profile', async () => {
     const task = await upload('arithmetic');
     const child = fsched('benchmark', task, '1000', '--profiler', 'cachegrind', '--json');
     const answer = JSON.parse(await text(child.stdout as NodeJS.ReadableStream & AsyncIterable<Buffer>));
@@ -162,7 +162,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual([ways[0], ways.at(-1)], [1, WAYS]);
   });
 
-  test('Ctrl-C at fsched benchmark cancels it', async () => {
+  test('Ctrl-C during fsched benchmark cancels the benchmark', async () => {
     const task = await upload('arithmetic');
     const child = fsched('benchmark', task, '400000000', '--profiler', 'cachegrind');
     const ended = new Promise((resolve) => child.once('exit', resolve));
@@ -182,7 +182,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual(await profiles(task), []);
   });
 
-  test('a size that a run came with, far from what was measured, is profiled while the node is idle', async () => {
+  test("a run's input size that is far from any measured size is profiled while the node is idle", async () => {
     const task = await upload('arithmetic');
     const request = { command: './arithmetic', task_id: task, input_size: 1 };
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
@@ -190,7 +190,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal(json.mode, 'ASSISTED');
     const sizes = async () =>
       (await profiles(task)).map(({ input_size }: { input_size: number }) => input_size);
-    await eventually('a profile that nobody asked for', async () => (await sizes()).includes(9));
+    await eventually('a background profile', async () => (await sizes()).includes(9));
     await eventually('a line in the log', async () => /profiled in the background/.test(node.logs));
   });
 });

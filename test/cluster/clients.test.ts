@@ -15,7 +15,7 @@ process.env.PATH = `/usr/bin:${process.env.PATH}`;
 const EXAMPLE = join(root, 'docs/examples/client.py');
 const FUNCTION = 'import sys\nprint(sum(range(int(sys.argv[1]))))\n';
 
-test('the example in Python does what it says', async () => {
+test('the documented Python example works', async () => {
   await using cluster = await TestCluster.of(1);
   const { rest, apiToken } = cluster.first;
   const env = { ...process.env, FSCHED_API_TOKEN: apiToken };
@@ -53,7 +53,7 @@ await fsched.GET('/runs', { params: { query: { state: 'asleep' } } });
 console.log(JSON.stringify([task.data?.environment, run?.result?.stdout, refusal?.code]));
 `;
 
-test("the package's client compiles in a program of somebody else, and works there", async () => {
+test("the package's client compiles and works in an external project", async () => {
   await using cluster = await TestCluster.of(1);
   const folder = await mkdtemp(join(tmpdir(), 'fsched-client-'));
   try {
@@ -122,12 +122,12 @@ class OriginalClient {
     this.#post('/controller/task/run', { task_id, command, input_size });
 }
 
-test('a client of the original gets what it got there', async () => {
+test('a client of the original API gets the original responses', async () => {
   await using cluster = await TestCluster.of(1);
   const worker = await cluster.add(['--token-file', cluster.tokenFile]);
   const client = new OriginalClient(cluster.first);
   assert.equal(await client.registerWorker(worker.meshTarget), 'worker node successfully added');
-  await eventually('the caches of both', async () =>
+  await eventually('the caches of both nodes', async () =>
     (await client.caches()).every(([free, total]) => free === 16 && total === 16),
   );
   assert.equal(typeof (await client.generosity()), 'number');

@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 
 const IS_A_COPY = /another process with the identity of this node runs at \/ip4\/127\.0\.0\.1\/tcp\/\d+/;
 
-test('of two nodes with one identity the newer ends and says what to do, and health names both', async () => {
+test('when two nodes share an identity, the newer one exits with an explanation, and health names both', async () => {
   await using cluster = await TestCluster.of(3, ['--builds', 'off']);
   const [first, , voter] = cluster.nodes;
   assert.ok(first && voter);
@@ -17,8 +17,8 @@ test('of two nodes with one identity the newer ends and says what to do, and hea
   await voter.kill('SIGTERM');
   await cp(voter.dataDir, cluster.nextDataDir, { recursive: true });
   await voter.start();
-  await eventually('a restart is no twin', isHealthy);
-  await assert.rejects(cluster.add(), IS_A_COPY, 'the copy looks where it was last before it listens');
+  await eventually('a restart not to be reported as a duplicate', isHealthy);
+  await assert.rejects(cluster.add(), IS_A_COPY, 'the copy probes its previous address before it listens');
   const copy = cluster.nodes.at(-1);
   assert.ok(copy);
   assert.equal(copy.isUp, false);
@@ -27,9 +27,9 @@ test('of two nodes with one identity the newer ends and says what to do, and hea
   // In the opposite order, the previous address is unused. The node starts, and the members detect the duplicate.
   await voter.kill('SIGTERM');
   await copy.start();
-  await eventually('the copy passes for the voter that has moved', isHealthy);
+  await eventually('the copy to be accepted as the voter at a new address', isHealthy);
   await voter.start().catch(() => {});
-  await eventually('the newer one has ended', () => !voter.isUp);
+  await eventually('the newer process to exit', () => !voter.isUp);
   assert.match(voter.logs, IS_A_COPY);
   const reasons: string[] = (await health()).reasons;
   const twins = reasons.find((reason) => reason.includes('runs twice')) ?? '';

@@ -8,7 +8,7 @@ import { NO_OWN_LAN, OwnLan } from '../support/own-lan.ts';
 import { NO_OWN_NAMES, OwnNames } from '../support/own-names.ts';
 import { ownPort } from '../support/own-port.ts';
 
-test('members found by a name in DNS, also after all have other addresses', {
+test('members find each other through a DNS name, even after all their addresses change', {
   skip: NO_OWN_NAMES,
 }, async () => {
   await using cluster = await TestCluster.create();
@@ -32,14 +32,16 @@ test('members found by a name in DNS, also after all have other addresses', {
   const moved = hosts(9).map((host) => ['--listen', address(host), ...door]);
   await Promise.all(cluster.nodes.map((node, index) => node.restart(moved[index] ?? [], cluster.flags)));
   await cluster.master();
-  await eventually('all are known by their new addresses', async () => {
+  await eventually('all members to have their new addresses', async () => {
     const { members } = (await cluster.first.get('/cluster')).json;
     const told = members.flatMap((member: { addresses: readonly string[] }) => member.addresses);
     return hosts(9).every((host) => told.includes(address(host)));
   });
 });
 
-test('members found on the LAN let in who has their token', { skip: NO_OWN_LAN }, async () => {
+test('a node finds members by mDNS, and joins the cluster whose token it has', {
+  skip: NO_OWN_LAN,
+}, async () => {
   await using cluster = await TestCluster.create();
   using lan = await OwnLan.open();
   const first = await cluster.add(['--mdns'], undefined, lan.command);
@@ -49,7 +51,7 @@ test('members found on the LAN let in who has their token', { skip: NO_OWN_LAN }
   const joined = await cluster.add(flags, undefined, lan.command);
   const [program = '', ...rest] = lan.command;
   const status = [process.execPath, BUNDLE, 'members', '--json', '--stale'];
-  const members = await eventually('it is let in', async () => {
+  const members = await eventually('the node to be admitted', async () => {
     const { stdout } = await promisify(execFile)(program, [...rest, ...status], { env: joined.environment });
     const found = JSON.parse(stdout).members;
     return found.length === 2 && found;

@@ -28,7 +28,7 @@ const runsOn = (
     );
   });
 
-test('a drained master hands over, gets no runs, and stays so under the next one', async () => {
+test('a drained master transfers leadership, gets no runs, and stays drained under the next master', async () => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   await master.upload('sleeper.mjs', SLEEPER, { command: NODE });
@@ -51,7 +51,7 @@ test('a drained master hands over, gets no runs, and stays so under the next one
   assert.equal(await master.kill('SIGTERM'), 0);
 });
 
-test('a node that is stopped waits for its runs; a second signal gives them to others', async () => {
+test('a stopping node waits for its runs, and a second signal returns them to the queue', async () => {
   await using cluster = await TestCluster.of(3, PATIENT);
   const master = await cluster.master();
   const leaver = await cluster.follower();

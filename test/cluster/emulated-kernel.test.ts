@@ -126,17 +126,23 @@ class Node implements AsyncDisposable {
 }
 
 describe('a node whose kernel', () => {
-  test('has no more classes of service: best-effort runs share a partition, which outlives the first', async () => {
+  test('runs out of classes of service: best-effort runs share a partition, which outlives the first run', async () => {
     await using node = await Node.start({ closids: 3 });
     const free = await node.freeWays();
     const first = await node.submit();
     await eventually('one partition', async () => (await node.holds()).join() === 'partition');
     const second = await node.submit();
-    await eventually('both in it', async () => (await node.holds()).join() === 'partition,partition');
+    await eventually(
+      'both runs in the partition',
+      async () => (await node.holds()).join() === 'partition,partition',
+    );
     assert.equal((await node.groups()).length, 1);
-    await eventually('the second runs', async () => (await node.call(`/runs/${second}`)).state === 'running');
+    await eventually(
+      'the second run to start',
+      async () => (await node.call(`/runs/${second}`)).state === 'running',
+    );
     assert.match((await node.end(first)).enforcement_reason, /would be shared/);
-    await eventually('one is left', async () => (await node.holds()).join() === 'partition');
+    await eventually('one remaining run', async () => (await node.holds()).join() === 'partition');
     const [group] = await node.groups();
     assert.ok(group !== undefined && !group.endsWith('pool'), group);
     const result = await node.end(second);
@@ -145,7 +151,7 @@ describe('a node whose kernel', () => {
     await node.assertClean(free);
   });
 
-  test('keeps monitoring ids in limbo: runs go on without being held, and are held again after it', async () => {
+  test('keeps all RMIDs in limbo: runs continue unenforced, and are enforced again once RMIDs are free', async () => {
     await using node = await Node.start({ rmids: 3, limboMs: Number.POSITIVE_INFINITY });
     const free = await node.freeWays();
     for (let used = 0; used < 2; used++)
@@ -158,7 +164,7 @@ describe('a node whose kernel', () => {
     await node.assertClean(free);
   });
 
-  test('loses a group to another program: the run ends well and says what became of its partition', async () => {
+  test('loses a group to another program: the run succeeds and reports the loss of its partition', async () => {
     await using node = await Node.start();
     const free = await node.freeWays();
     const run = await node.submit();
@@ -176,7 +182,7 @@ describe('a node whose kernel', () => {
   });
 });
 
-test('a daemon that is killed with runs in partitions finds what it left, removes it, and runs them again', async () => {
+test('a daemon that was killed during partitioned runs removes its stale groups and repeats the runs', async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated']);
   const { first } = cluster;
   const groupsKept = async () =>
@@ -201,7 +207,7 @@ test('a daemon that is killed with runs in partitions finds what it left, remove
     return runs.length === atOnce && names.length >= atOnce && names;
   });
   await first.kill('SIGKILL');
-  assert.deepEqual(await groupsKept(), before, 'nobody could clean up');
+  assert.deepEqual(await groupsKept(), before, 'the killed daemon left its groups behind');
   await first.start();
   assert.match(first.logs, /stale resctrl groups/);
   const left = await groupsKept();
@@ -210,7 +216,7 @@ test('a daemon that is killed with runs in partitions finds what it left, remove
     [],
     'groups of the first attempts',
   );
-  await eventually('they run again, each in ways of its own', async () => {
+  await eventually('the runs to restart, each in its own partition', async () => {
     const runs = (await domains()).flatMap((domain: { runs: unknown[] }) => domain.runs);
     return (
       runs.length > 0 &&
@@ -228,5 +234,5 @@ test('a daemon that is killed with runs in partitions finds what it left, remove
     async () => (await first.get('/cluster')).json.members[0].free_ways === free,
   );
   assert.deepEqual(await groupsKept(), []);
-  for (const id of ids) assert.deepEqual(processesOf(id), [], 'no process of either attempt lives');
+  for (const id of ids) assert.deepEqual(processesOf(id), [], 'no process of either attempt is left');
 });

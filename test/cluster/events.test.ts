@@ -13,7 +13,7 @@ const uploaded = (name: string) => (event: Event) =>
 const ofTasks = (events: readonly Event[]) =>
   events.flatMap((event) => (event.type === 'task-uploaded' ? [event.function_name] : []));
 
-test('events go on through the loss of a master, at any node, each once and with the same id', async () => {
+test('after the master dies, events resume at any node, each exactly once and with the same id', async () => {
   await using cluster = await TestCluster.of(3);
   const [master, follower] = [await cluster.master(), await cluster.follower()];
   const names = Array.from({ length: 12 }, (_, index) => `f${index}`);
@@ -48,7 +48,7 @@ test('events go on through the loss of a master, at any node, each once and with
     assert.deepEqual(await follow(node, 0, uploaded('f11')), heard, `as ${node.name} tells it`);
 });
 
-test('fsched events goes on by itself when its node is back', async () => {
+test('fsched events reconnects when its node is back', async () => {
   await using cluster = await TestCluster.of(3);
   const node = await cluster.follower();
   const other = cluster.up.find((each) => each !== node);
@@ -73,7 +73,7 @@ test('fsched events goes on by itself when its node is back', async () => {
     await hears(1);
     const rest = ['--rest', new URL(node.rest).host];
     await node.kill('SIGKILL');
-    await eventually('the loss to be told', () => said.includes('reconnecting'));
+    await eventually('the disconnection to be reported', () => said.includes('reconnecting'));
     await other.upload('f.sh', 'b', { name: 'b', command: 'sh' });
     await node.start(rest);
     await other.upload('f.sh', 'c', { name: 'c', command: 'sh' });

@@ -11,7 +11,7 @@ beforeEach(async () => {
   await cluster.untilVoters(3);
 });
 
-test('a worker that dies loses its runs to the others', async () => {
+test('the runs of a worker that dies are repeated on other nodes', async () => {
   const master = await cluster.master();
   const task = await master.upload('sleeper.mjs', SLEEPER);
   await master.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
@@ -31,7 +31,7 @@ test('a worker that dies loses its runs to the others', async () => {
   assert.equal(results.filter((result) => result.attempts === 2).length, 2);
 });
 
-test('a program that runs while its master dies hands its result to the next one; the client gets one answer', async () => {
+test('a run that outlives its master reports to the next master, and the client gets one response', async () => {
   const master = await cluster.master();
   const follower = await cluster.follower();
   const task = await follower.upload('survivor.mjs', SLEEPER);
@@ -53,7 +53,7 @@ test('a program that runs while its master dies hands its result to the next one
     const { result } = answer.json;
     assert.equal(result.stdout, 'started\ndone\n');
     const then = before.get(result.id);
-    assert.ok(then, 'the run that was asked for, not another one');
+    assert.ok(then, 'the retry returns the original run');
     // A run on the dead master's own worker had to restart. Runs on other nodes were not affected.
     assert.equal(result.attempts, then.node === master.peer ? 2 : 1);
     assert.notEqual(result.node, master.peer);

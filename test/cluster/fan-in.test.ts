@@ -6,14 +6,14 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-test('an array is spread, and a run comes after all of it, though the master dies; none of another tenant does', async () => {
+test('a run waits for a whole spread array across a failover, and another tenant cannot depend on it', async () => {
   await using cluster = await TestCluster.of(3);
   const [master, node] = [await cluster.master(), await cluster.follower()];
   const fsched = async (...args: string[]): Promise<string> =>
     (await promisify(execFile)(process.execPath, [BUNDLE, ...args], { env: node.environment })).stdout.trim();
   const runOf = async (id: string) => (await node.get(`/runs/${id}`)).json;
   await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
-  await eventually('a tenant, once all nodes are heard', () =>
+  await eventually('a tenant, once all nodes have reported', () =>
     fsched('tenants', 'set', 'other').then(() => true),
   );
 
@@ -34,7 +34,7 @@ test('an array is spread, and a run comes after all of it, though the master die
   assert.match(spied.json.message, /no run/);
 
   await master.kill('SIGKILL');
-  const ended = eventually('the end of the last', async () => {
+  const ended = eventually('the dependent run to finish', async () => {
     const run = await runOf(last);
     return run.result && run;
   });

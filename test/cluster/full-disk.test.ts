@@ -55,7 +55,7 @@ async function uploadStatus(
 
 const health = async (node: DaemonProcess) => (await node.get('/healthz')).json;
 
-test('a run that fills the disk of a voter fails, once, and takes neither it nor the next one', {
+test('a run that fills the disk of a voter fails without a retry, and no node goes down', {
   skip: NO_SMALL_DISK,
 }, async () => {
   using first = new SmallDisk(160 * MIB);
@@ -72,7 +72,7 @@ test('a run that fills the disk of a voter fails, once, and takes neither it nor
   const run = await master.post('/submit?wait=60', { function_name: 'filler', parameters: {} });
   assert.equal(run.json.state, 'failed', JSON.stringify(run.json));
   assert.match(run.json.error, /disk of its node was nearly full|more than \d+ MiB on disk/);
-  assert.equal(run.json.attempts, 1, 'it is not handed on');
+  assert.equal(run.json.attempts, 1, 'the run is not retried');
   assert.ok(cluster.nodes.every((node) => node.isUp));
   assert.equal((await health(await cluster.master())).term, term, 'the cluster kept its master');
   // All nodes accept runs again without intervention.
@@ -87,7 +87,7 @@ test('a run that fills the disk of a voter fails, once, and takes neither it nor
   assert.equal(again.status, 200, JSON.stringify(again.json));
 });
 
-test('a node whose disk others have filled says so, takes nothing, starts, and recovers by itself', {
+test('a node whose disk was filled by another program reports it, refuses work, restarts and recovers', {
   skip: NO_SMALL_DISK,
 }, async () => {
   using disk = new SmallDisk(128 * MIB);
@@ -100,7 +100,7 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   await eventually('the ballast', async () => existsSync(join(node.dataDir, 'ballast')));
 
   await fill(hog);
-  await eventually('word of the full disk', async () => (await health(node)).status === 'disk_full');
+  await eventually('health to report the full disk', async () => (await health(node)).status === 'disk_full');
   const { message, disk: told } = await health(node);
   assert.match(
     message,
@@ -123,12 +123,12 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   // With the reserve filled too, log writes block, but the node stays up.
   await fill(hog);
   void node.post('/submit', large).catch(() => undefined);
-  await eventually('the log to wait', async () =>
+  await eventually('log writes to block', async () =>
     /log writes are blocked.*ballast file removed.*log writes are blocked/s.test(node.logs),
   );
   assert.ok(node.isUp);
   assert.equal((await health(node)).status, 'disk_full');
-  assert.equal(await node.kill('SIGTERM'), 0, 'and it can be stopped');
+  assert.equal(await node.kill('SIGTERM'), 0, 'the blocked node stops cleanly');
 
   // A node starts on a full disk if it can delete its ballast.
   await rm(hog);
@@ -156,7 +156,7 @@ test('a node whose disk others have filled says so, takes nothing, starts, and r
   assert.equal((await uploadStatus(node, 1000)).status, 200);
 });
 
-test('a node that crashed with a run that had filled its disk starts, though there is nothing left to give up', {
+test("a node starts without ballast on a disk that a crashed run filled, and removes that run's files", {
   skip: NO_SMALL_DISK,
 }, async () => {
   using disk = new SmallDisk(128 * MIB);
@@ -173,7 +173,7 @@ test('a node that crashed with a run that had filled its disk starts, though the
   assert.ok(!existsSync(left));
 });
 
-test('a node whose own messages find no room starts, serves and stops', async () => {
+test('a node whose standard error is on a full disk starts, serves and stops', async () => {
   await using cluster = await TestCluster.create();
   const node = await cluster.add();
   await node.kill('SIGTERM');

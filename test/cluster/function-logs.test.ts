@@ -13,7 +13,7 @@ const HANDLER = `def handler(event, context):
     if event["id"] == 2: raise ValueError("Out of stock")
 `;
 
-test('logs and statistics are exported, survive a restart, and go with their function', async () => {
+test('logs and statistics are exported, survive a restart, and are deleted with their function', async () => {
   await using collector = await startLogCollector();
   await using cluster = await TestCluster.of(1, ['--otlp-logs-endpoint', collector.url]);
   const node = cluster.first;

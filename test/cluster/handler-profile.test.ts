@@ -34,7 +34,7 @@ test('profiles by valgrind', { skip: missingTools() }, async (t) => {
     assert.equal((await user.json('model', 'explain', 'lookup', '1')).simulated, true);
   });
 
-  await t.test('so is a Node handler', async () => {
+  await t.test('a Node handler is also measured without its start-up', async () => {
     const { cycles } = await profileOf('noop', 'index.mjs', 'export const handler = async () => 1;');
     assert.ok(cycles < 1e6);
   });

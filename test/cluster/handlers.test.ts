@@ -26,7 +26,7 @@ async function deploy(file: string, source: string, ...flags: string[]) {
 const finished = (id: string) =>
   eventually('the result', async () => (await node.get(`/runs/${id}`)).json.result);
 
-test('the return value is exact, and apart from the logs', async () => {
+test('the return value is exact, and separate from the logs', async () => {
   await deploy('echo.py', ECHO);
   const event = '{"id":9007199254740993}';
   user.write({ 'event.json': Buffer.from(`\ufeff${event}\r\n`, 'utf16le') });

@@ -51,7 +51,7 @@ const refusal = (start: Promise<unknown>): Promise<string> =>
     (error: Error) => error.message,
   );
 
-test('of two that come at the same time, each at another member, one is let in by a token for one', async () => {
+test('a single-use token admits only one of two nodes that join concurrently through different members', async () => {
   const { cluster, joining } = await clusterWith({ friends: {}, one: { uses: 1 }, late: { expiresAtMs: 2 } });
   await using _ = cluster;
   const second = await joining('friends');
@@ -66,7 +66,7 @@ test('of two that come at the same time, each at another member, one is let in b
   assert.match(await refusal(joining('late', second)), /token has expired/);
 });
 
-test('a token for workers makes members that never vote', async () => {
+test('a member that joins with a worker token never votes', async () => {
   const { cluster, joining } = await clusterWith({ friends: {}, workers: { role: 'worker' } });
   await using _ = cluster;
   const worker = await joining('workers');
@@ -85,7 +85,7 @@ test('a token for workers makes members that never vote', async () => {
   assert.deepEqual(await roles(), ['master', 'voter', 'voter', 'worker']);
 });
 
-test('a removed member comes back by no door', async () => {
+test('a removed member cannot rejoin by invitation, with its old data or with an old token', async () => {
   const { cluster, files, joining, textOf } = await clusterWith({ one: { uses: 1 }, spare: {} });
   await using _ = cluster;
   const { first } = cluster;
@@ -94,9 +94,12 @@ test('a removed member comes back by no door', async () => {
   await cluster.untilStatesAreEqual();
   const removed = await first.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
   assert.equal(removed.status, 200, JSON.stringify(removed.json));
-  await eventually('that it knows', async () => (await leaver.get('/healthz')).json.status === 'removed');
+  await eventually(
+    'the node to learn of its removal',
+    async () => (await leaver.get('/healthz')).json.status === 'removed',
+  );
   const invited = await first.post('/cluster/worker/add', { host: leaver.meshTarget });
-  assert.notEqual(invited.status, 200, 'called in while it runs');
+  assert.notEqual(invited.status, 200, 'invited while it is running');
   await leaver.kill('SIGKILL');
 
   const again = ['--join', first.meshTarget, '--token-file', files.one];
@@ -107,12 +110,12 @@ test('a removed member comes back by no door', async () => {
   assert.match(
     await refusal(leaver.start(spare)),
     /was removed from the cluster.*token create --join/,
-    'with its key and a token of the same day',
+    'with its key and a token that predates the removal',
   );
   const other = new DaemonProcess('other', join(leaver.dataDir, '..', 'other'), cluster.flags);
   assert.match(await refusal(other.start(again)), /join token was revoked/, 'under another peer id');
   const seen = await inspectPeer(first.meshTarget, joinCredential(textOf('one')));
-  assert.ok(!seen.ok && seen.error.code === 'REVOKED', 'its token shows nothing either');
+  assert.ok(!seen.ok && seen.error.code === 'REVOKED', 'its token cannot inspect the cluster either');
   assert.equal((await first.get('/cluster')).json.members.length, 1);
 });
 
@@ -138,15 +141,15 @@ test('a revoked token: health names the member that holds it, the founder remove
     (await first.get('/cluster')).json.health.reasons
       .filter((reason: string) => reason.includes(token))
       .join();
-  await eventually('the name of the member that holds it', async () =>
+  await eventually('health to name the member that holds the token', async () =>
     new RegExp(`${second.name} .*holds join token ${token}, which was revoked`).test(await reasons()),
   );
   await rm(copy, { force: true });
-  await eventually('that nobody holds it', async () => (await reasons()) === '');
+  await eventually('the health warning to clear', async () => (await reasons()) === '');
 
   await second.kill('SIGKILL');
   await second.start();
-  await eventually('a member as before, without its file', async () =>
+  await eventually('the member to rejoin without its token file', async () =>
     (await second.get('/cluster')).json.members?.some(
       (row: { id: string; alive: boolean }) => row.id === second.peer && row.alive,
     ),
@@ -154,10 +157,10 @@ test('a revoked token: health names the member that holds it, the founder remove
   assert.ok((await second.inspect()).tables.fingerprint);
 });
 
-test('the founding token ends by itself, and nothing but joining needs it', async () => {
+test('the founding token expires, and only joining needs it', async () => {
   await using cluster = await TestCluster.create();
   const first = await cluster.add(['--founding-token-ttl', '1s']);
-  await eventually('that it has expired', async () => {
+  await eventually('the token to expire', async () => {
     const late = await cluster.join().then(() => 'joined', String);
     return /the join token has expired; create a new one on a member/.test(late);
   });
@@ -168,7 +171,7 @@ test('the founding token ends by itself, and nothing but joining needs it', asyn
   assert.doesNotMatch(health, /token/);
 });
 
-test('a cluster of a release whose log had no tokens: its members stay, and its token lets nodes in', async () => {
+test('a cluster from a release without tokens in the log keeps its members, and its token still admits nodes', async () => {
   await using cluster = await TestCluster.create();
   const [a, b] = [join(cluster.nextDataDir, '..', 'node-1'), join(cluster.nextDataDir, '..', 'node-2')];
   const [idA, idB] = [await peerIdIn(a), await peerIdIn(b)];
@@ -191,5 +194,9 @@ test('a cluster of a release whose log had no tokens: its members stay, and its 
   await cluster.add(['--join', second.meshTarget, '--token-file', second.tokenFile]);
   await cluster.untilVoters(3);
   await cluster.untilStatesAreEqual();
-  assert.equal(await readFile(first.tokenFile, 'utf8'), `${FOUNDING}\n`, 'it stays until it is revoked');
+  assert.equal(
+    await readFile(first.tokenFile, 'utf8'),
+    `${FOUNDING}\n`,
+    'the token file stays until the token is revoked',
+  );
 });

@@ -279,7 +279,7 @@ testOnLoopback(
       assert.deepEqual((await on('get_function_configuration')).Environment, { Variables: { KEPT: 'k' } });
     });
 
-    await t.test('the handler may move before the code that has it', async () => {
+    await t.test('the handler setting may change before the code that defines it', async () => {
       assert.equal(
         (await on('update_function_configuration', { Handler: 'src.moved.handler' })).Handler,
         'src.moved.handler',

@@ -6,7 +6,7 @@ import { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-test('members vote in odd numbers: 1, then 1 of 2, 3 of 3, 3 of 4, 5 of 5', async () => {
+test('the number of voters stays odd: 1 of 2 members, 3 of 3, 3 of 4, 5 of 5', async () => {
   await using cluster = await TestCluster.of(2);
   await cluster.untilVoters(1);
   await cluster.join();
@@ -28,7 +28,7 @@ test('members vote in odd numbers: 1, then 1 of 2, 3 of 3, 3 of 4, 5 of 5', asyn
   });
 });
 
-test('a wrong token: the node does not start, and says what to do', async () => {
+test('a node with a wrong join token does not start, and the error names the token', async () => {
   await using cluster = await TestCluster.of(1);
   const wrong = join(cluster.first.dataDir, '..', 'wrong-token');
   await writeFile(wrong, 'this is not the token of the cluster\n');
@@ -102,7 +102,7 @@ test('worker/add invites a node that waits; 500 when nothing answers; 409 when t
   const untrusted = await first.post('/cluster/worker/add', host(stranger));
   assert.equal(untrusted.status, 500);
   assert.match(untrusted.json.message, /token/i);
-  assert.equal((await stranger.get('/tasks')).status, 200, 'it goes on by itself');
+  assert.equal((await stranger.get('/tasks')).status, 200, 'the uninvited node keeps running alone');
 });
 
 test('an invited node runs functions for its new cluster', async () => {
@@ -123,7 +123,7 @@ test('an invited node runs functions for its new cluster', async () => {
   assert.equal(result.stdout, '285\n');
 });
 
-test('a member that is removed while it runs something loses its runs at once, ends them, and says so', async () => {
+test('a removed member loses its runs at once, kills them, and reports its removal', async () => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   const leaver = await cluster.follower();
@@ -153,7 +153,7 @@ test('a member that is removed while it runs something loses its runs at once, e
   const health = (await leaver.get('/healthz')).json;
   assert.equal(health.status, 'removed');
   assert.match(health.message, /remove its data directory, and create a join token for it/);
-  await eventually('it leaves the others in peace', async () => {
+  await eventually('the removed node to disconnect', async () => {
     const { peers } = (await leaver.inspect()) as unknown as { peers: readonly unknown[] };
     return peers.length === 0 && /left the cluster/.test(leaver.logs);
   });
@@ -161,7 +161,7 @@ test('a member that is removed while it runs something loses its runs at once, e
   await assert.rejects(() => leaver.start(), /removed from its cluster/);
 });
 
-test('a member starts again without being given the token, and lets others in', async () => {
+test('a member restarts without the join token, and still admits new nodes', async () => {
   await using cluster = await TestCluster.of(1);
   const second = await cluster.join();
   await second.kill('SIGKILL');

@@ -37,8 +37,8 @@ describe('the predictor in a cluster', () => {
 
   const model = async (node = follower) => (await node.get('/predictor/model')).json;
 
-  test('every node is asked for its version, and every node answers for all', async () => {
-    const heard = await eventually('all three heard', async () => {
+  test('any node reports the model version of every node', async () => {
+    const heard = await eventually('all three nodes to report', async () => {
       const view = await model();
       const { nodes } = view as { nodes: readonly ModelNode[] };
       const same = new Set(nodes.map(({ version }) => version)).size === 1;
@@ -48,7 +48,7 @@ describe('the predictor in a cluster', () => {
     assert.deepEqual(heard.training, { running: null, last: null });
   });
 
-  test('to train on nothing, or to select what is not there, is refused with a sentence', async () => {
+  test('training without data and selecting an unknown version are refused', async () => {
     const train = await follower.request('/predictor/model/train', { method: 'POST' });
     assert.deepEqual([train.status, train.json.code], [409, 'CONFLICT']);
     assert.match(train.json.message, /no weights|nothing to learn from/);
@@ -86,7 +86,7 @@ describe('the predictor in a cluster', () => {
     }
   });
 
-  test('times of runs are known everywhere; runs that nothing held make no task ready', async () => {
+  test('run times are replicated and reveal drift, but unenforced runs do not make a task ready', async () => {
     await follower.upload('moody.mjs', MOODY, { command: NODE });
     const [task] = (await follower.get('/tasks')).json.tasks;
     await submitMany(10, 0);
@@ -132,7 +132,7 @@ describe('a model that learns in a cluster', { skip: missingTools() }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  test('trains on benchmarks by request; what is better is held by every node, and can be gone back from', async () => {
+  test('training on request distributes a better model to every node, and it can be rolled back', async () => {
     const follower = await cluster.follower();
     const first = (await follower.get('/predictor/model')).json;
     assert.match(first.sha256, /^[0-9a-f]{64}$/);

@@ -10,14 +10,14 @@ import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 const CLI = join(import.meta.dirname, '../../dist/fsched.js');
 const run = promisify(execFile);
 
-test('a node on the emulator carries partitions out, and says that nothing is enforced', async () => {
+test('a node on the emulator creates partitions, and reports them as unenforced', async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated', '--llc-geometry', '8x1MiB']);
   const { first } = cluster;
   await first.upload('sleeper.mjs', SLEEPER, { command: NODE });
   await first.upload('squares.mjs', SQUARES, { command: NODE });
   const [member] = (await first.get('/cluster')).json.members;
   assert.equal(member.enforcement, 'emulated');
-  assert.ok(member.free_ways < 8, 'some ways are kept for everything else');
+  assert.ok(member.free_ways < 8, 'some ways are reserved for the system');
 
   const sleepers = [1, 2].map(() =>
     first.post('/submit?wait=300', { function_name: 'sleeper', parameters: { input_size: UNTIL_WOKEN } }),
@@ -26,7 +26,7 @@ test('a node on the emulator carries partitions out, and says that nothing is en
     const { runs } = (await first.get('/runs?state=running')).json;
     return runs.length === 2 && runs.map((run: { run_id: string }) => run.run_id);
   });
-  const drawn = await eventually('two partitions drawn', async () => {
+  const drawn = await eventually('two reported partitions', async () => {
     const told = (await first.get('/cluster')).json.members[0].llc[0];
     const masks = told.runs.map((run: { mask: number }) => run.mask);
     return (
@@ -35,7 +35,7 @@ test('a node on the emulator carries partitions out, and says that nothing is en
     );
   });
   const { told, masks } = drawn;
-  assert.equal(masks[0] & masks[1], 0, 'no way is lent twice');
+  assert.equal(masks[0] & masks[1], 0, 'no way is allocated twice');
   assert.equal((masks[0] | masks[1]) & told.masks.reserve, 0);
   const { stdout } = await run(process.execPath, [CLI, 'capacity'], { env: first.environment });
   assert.match(stdout, /\[RR[·AB]{6}\]/);
@@ -47,21 +47,21 @@ test('a node on the emulator carries partitions out, and says that nothing is en
     const { occupancy_bytes: filled, bandwidth_bytes_per_second: moved } = json.result.cache_use;
     assert.ok(filled.peak > 0 && filled.peak <= json.result.ways * 1024 ** 2, JSON.stringify(filled));
     assert.ok(filled.mean > 0 && filled.mean <= filled.peak);
-    assert.equal(moved, null, 'the emulator has no bandwidth to tell');
+    assert.equal(moved, null, 'the emulator reports no bandwidth');
     assert.match(json.result.enforcement_reason, /^emulated: with cache allocation it would be enforced/);
   }
-  await eventually('all ways back', async () => {
+  await eventually('all ways to be free again', async () => {
     const [node] = (await first.get('/cluster')).json.members;
     return node.free_ways === member.free_ways;
   });
 });
 
-test('resctrl demanded where it can not be had is refused with a sentence', async () => {
+test('--llc resctrl is refused where resctrl is unavailable', async () => {
   await using cluster = await TestCluster.create(['--llc', 'resctrl', '--llc-geometry', '8x1MiB']);
   await assert.rejects(() => cluster.add(), /--llc resctrl: /);
 });
 
-test('a limit of memory bandwidth that can not be had is warned of, and the node starts', async () => {
+test('an unsupported memory bandwidth limit gives a warning, and the node starts', async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'unenforced', '--pool-bandwidth', '30%']);
   assert.match(cluster.first.logs, /shared pool has no bandwidth limit/);
 });

@@ -91,7 +91,7 @@ test('a SAM project', async (t) => {
     assert.deepEqual(await state(), release(1, 2, 'b'));
   });
 
-  await t.test('one function that fails to load keeps everything old', async () => {
+  await t.test('if one function fails to load, the whole project stays at its old version', async () => {
     user.write({ 'shop/broken.py': 'import missing\ndef handler(event, context): pass' });
     save('c', 'Handler: broken.handler');
     assert.match(await user.fails(1, ...deploy('other')), /shop-second.*missing/s);
@@ -123,7 +123,7 @@ test('a SAM project', async (t) => {
   const gated = deploy('other', '--env', `GATE=${(gate.address() as AddressInfo).port}`);
 
   await t.test(
-    'killing the master keeps everything old, until the command line has deployed all on the next',
+    'if the master is killed, the old project stays live until the CLI has redeployed all of it',
     async () => {
       save('c');
       const deployed = user.ok(...gated);

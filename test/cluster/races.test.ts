@@ -4,7 +4,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, processesOf, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-test('a run that sleeps on where others of its kind woke up is carried out on another node, and ends there', async () => {
+test('a straggler gets a speculative attempt on another node, which wins', async () => {
   await using cluster = await TestCluster.of(3);
   const node = await cluster.follower();
   await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
@@ -39,6 +39,6 @@ test('a run that sleeps on where others of its kind woke up is carried out on an
   await eventually('the end of the first attempt', async () => processesOf(id).length === 0);
 
   const { runs } = (await node.get('/runs')).json;
-  assert.equal(runs.length, 4, 'the second attempt is none of its own');
+  assert.equal(runs.length, 4, 'the speculative attempt is not listed as a run');
   await cluster.untilStatesAreEqual();
 });

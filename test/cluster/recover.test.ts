@@ -17,7 +17,7 @@ function fsched(...args: string[]): Promise<{ code: number; stdout: string; stde
 const namesOf = async (node: DaemonProcess): Promise<string[]> =>
   (await node.get('/tasks')).json.tasks.map(({ name }: { name: string }) => name);
 
-test('of three voters two are lost for ever: the last one goes on by itself, and others join it anew', async () => {
+test('after two of three voters are lost, the last one recovers alone and a new node joins it', async () => {
   await using cluster = await TestCluster.of(3);
   const [left, lost] = cluster.nodes as [DaemonProcess, DaemonProcess];
   const task = await left.upload('kept.sh', 'echo kept\n');
@@ -70,7 +70,7 @@ async function flipByte({ dataDir }: DaemonProcess, at: number): Promise<void> {
   await writeFile(join(directory, name), bytes);
 }
 
-test('a voter whose log is damaged gets it from the others, and they lose nothing by it', async () => {
+test('a voter with a damaged log catches up from the others without any loss', async () => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   const damaged = await cluster.follower();
@@ -91,7 +91,7 @@ test('a voter whose log is damaged gets it from the others, and they lose nothin
   assert.equal((await namesOf(next)).length, 5);
 });
 
-test('a node that was alone and whose log is damaged keeps what comes before the damage', async () => {
+test('a single node with a damaged log recovers the entries before the damage', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   for (let number = 0; number < 20; number += 1)

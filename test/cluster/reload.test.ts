@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
-test('SIGHUP has a node read its configuration again; a bad one changes nothing', async () => {
+test('SIGHUP reloads the configuration, and an invalid one changes nothing', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'fsched-reload-'));
   const file = join(folder, 'config.json');
   const write = (entries: unknown): void => writeFileSync(file, JSON.stringify(entries));
@@ -38,7 +38,7 @@ test('SIGHUP has a node read its configuration again; a bad one changes nothing'
     await reload('"needRestart":["compactAfter"]');
     assert.match(node.logs, /"changed":{"voters":3,"openFileLimit":80,"logLevel":"debug"}/);
     assert.equal(await limit(), '80\n');
-    await eventually('rooms that stood before tell more, too', () =>
+    await eventually('existing module loggers to use the new level', () =>
       /"level":20,.*"room":"rest"/.test(node.logs),
     );
   } finally {

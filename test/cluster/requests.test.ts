@@ -37,13 +37,13 @@ describe('requests to a real node', () => {
     assert.equal(none.status, 404);
   });
 
-  test('output that is no text comes whole', async () => {
+  test('binary output is returned intact', async () => {
     await node.upload('binary.mjs', 'process.stdout.write(Buffer.of(0, 255, 10))', { command: NODE });
     const { json } = await submit({ function_name: 'binary' }, '?wait=300');
     assert.deepEqual([json.result.stdout, json.result.stdout_base64], ['\0\ufffd\n', 'AP8K'], json.error);
   });
 
-  test('a process can stand ready for the next run of a task', async () => {
+  test('the next run of a task can start in a pre-warmed process', async () => {
     await node.upload('ready.mjs', SQUARES, { command: NODE, warm: '1' });
     await eventually('a run that starts warm', async () => {
       const { json } = await submit({ function_name: 'ready', parameters: { input_size: 3 } }, '?wait=300');
@@ -54,7 +54,7 @@ describe('requests to a real node', () => {
     assert.match(metrics, /^fsched_programs_started_total\{start="warm"\} [1-9]/m);
   });
 
-  test('Ctrl-C at submit --wait says which run goes on; it does', async () => {
+  test('Ctrl-C during submit --wait names the run, which continues', async () => {
     await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
     const bundle = join(import.meta.dirname, '../../dist/fsched.js');
     const args = ['submit', 'sleeper', JSON.stringify({ input_size: UNTIL_WOKEN }), '--wait', '5m'];
@@ -81,7 +81,7 @@ describe('requests to a real node', () => {
     );
   });
 
-  test('the same Idempotency-Key gives the same run; for something else it is refused', async () => {
+  test('the same Idempotency-Key gives the same run, and is refused for a different request', async () => {
     await node.upload('squares.mjs', SQUARES, { command: NODE });
     const key = { 'idempotency-key': 'once' };
     const [one, two] = await Promise.all([
@@ -111,7 +111,7 @@ describe('requests to a real node', () => {
     assert.equal(cancelled.json.state, 'cancelled');
     while (!(await reader?.read())?.done);
     await eventually(
-      'what it had printed until then',
+      'the output from before the cancellation',
       async () => (await node.get(`/runs/${id}`)).json.result.stdout === 'started\n',
     );
     await eventually(
@@ -120,7 +120,7 @@ describe('requests to a real node', () => {
     );
   });
 
-  test('a full queue answers 429 with Retry-After; cancelling makes room', async () => {
+  test('a full queue responds with 429 and Retry-After, and cancelling empties it', async () => {
     await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
     const replies = [];
     for (let i = 0; i < 12; i += 1)
@@ -133,7 +133,7 @@ describe('requests to a real node', () => {
     await eventually('an idle cluster', async () => (await node.get('/cluster')).json.queued === 0);
   });
 
-  test('a command that does not exist is a failed run with a sentence', async () => {
+  test('a missing command gives a failed run whose error names it', async () => {
     const task = await node.upload('squares.mjs', SQUARES);
     await node.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
     const reply = await node.post('/controller/task/run', {
@@ -158,14 +158,14 @@ describe('requests to a real node', () => {
     assert.deepEqual((await node.get(`/tasks/${task}`)).json.profiles, []);
   });
 
-  test('large output is kept to its limit, and comes back whole up to there', async () => {
+  test('large output is truncated at its limit, and is complete up to there', async () => {
     await node.upload('loud.mjs', 'process.stdout.write("x".repeat(3_000_000))', { command: NODE });
     const { result } = (await submit({ function_name: 'loud' }, '?wait=300')).json;
     assert.equal(result.stdout.length, 1024 * 1024);
     assert.equal(result.stdout_truncated, true);
   });
 
-  test('bad input is refused with a sentence, and nothing is changed', async () => {
+  test('bad input is refused with a code and a message, and changes nothing', async () => {
     const task = await node.upload('squares.mjs', SQUARES);
     const run = (body: unknown): ReturnType<DaemonProcess['post']> => node.post('/controller/task/run', body);
     const form = (fileName: string, size = 10): RequestInit => {

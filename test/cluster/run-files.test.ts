@@ -25,7 +25,7 @@ const TWICE = [
   '{size} {input.data} {output.out/größe.bin}',
 ];
 
-test('a file goes in, and its output is at a quorum when the run succeeds', async () => {
+test('a run reads an input file, and its output is stored on a quorum when it succeeds', async () => {
   await user.ok(...TWICE);
   const data = randomBytes(2 * 1024 ** 2);
   user.write({ data, huge: Buffer.alloc(4 * 1024 ** 2 + 1) });

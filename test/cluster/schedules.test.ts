@@ -5,7 +5,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
-test('a schedule outlives the master that took it, and each time that is due has one run', async () => {
+test('a schedule survives a master failover, and each due time gets exactly one run', async () => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   await master.upload('squares.mjs', SQUARES, { command: NODE });

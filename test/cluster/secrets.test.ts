@@ -68,7 +68,7 @@ describe('secrets in a cluster', () => {
   });
   after(() => cluster[Symbol.asyncDispose]());
 
-  test('an upload makes the key, and all three keep it to themselves', async () => {
+  test('an upload creates the cluster key, which all three nodes store in an owner-only file', async () => {
     await eventually('the key on all three', async () => {
       const keys = await Promise.all(cluster.nodes.map(keyOf));
       return keys[0]?.length === 64 && new Set(keys).size === 1;
@@ -77,7 +77,7 @@ describe('secrets in a cluster', () => {
       assert.equal((await stat(join(dataDir, 'cluster-key'))).mode & 0o777, 0o600);
   });
 
-  test('a benchmark and a run hand them to the program, and the run has its own before them', async () => {
+  test("benchmarks and runs pass secrets to the program, and a run's secrets override the task's", async () => {
     const follower = await cluster.follower();
     const request = { command: NODE, task_id: task, input_size: 1 };
     const benchmark = await follower.post('/controller/task/benchmark', {
@@ -91,7 +91,7 @@ describe('secrets in a cluster', () => {
     assert.equal((await submit(follower)).result.stdout, told(OF_TASK));
   });
 
-  test('they reach programs on other nodes, and stand in no environment; a cancelled run leaves none', async () => {
+  test('secrets reach programs on other nodes, and appear in no environment or command line', async () => {
     const master = await cluster.master();
     const parameters = { input_size: UNTIL_WOKEN };
     const runs: string[] = [];
@@ -125,7 +125,7 @@ describe('secrets in a cluster', () => {
     await wakeUntil(ends, runs);
   });
 
-  test('after kill -9 of the master, the next one opens them', async () => {
+  test('after kill -9 of the master, the next master can decrypt the secrets', async () => {
     const master = await cluster.master();
     await master.kill('SIGKILL');
     const next = await cluster.master();
@@ -134,30 +134,30 @@ describe('secrets in a cluster', () => {
     await cluster.master();
   });
 
-  test('a new member gets the key; when it is removed the others have another, and it none', async () => {
+  test('a new member gets the key, and its removal rotates the key and deletes its copy', async () => {
     const joiner = await cluster.join();
     const old = await keyOf(await cluster.master());
     await eventually('the key of the new member', async () => (await keyOf(joiner)) === old);
     const master = await cluster.master();
     const removed = await master.request(`/cluster/workers/${joiner.peer}`, { method: 'DELETE' });
     assert.equal(removed.status, 200, JSON.stringify(removed.json));
-    await eventually('another key on all that are left', async () => {
+    await eventually('a new key on all remaining members', async () => {
       const keys = await Promise.all(cluster.nodes.filter((node) => node !== joiner).map(keyOf));
       return keys[0]?.length === 64 && keys[0] !== old && new Set(keys).size === 1;
     });
     assert.equal((await submit(master)).result.stdout, told(OF_TASK));
-    await eventually('no key with the removed member', async () => (await keyOf(joiner)) === '');
+    await eventually('the removed member to delete its key', async () => (await keyOf(joiner)) === '');
     await joiner.kill('SIGTERM');
   });
 
-  test('a member that only carries out runs is handed their secrets, and no key', async () => {
+  test('a worker-only member gets the secrets of its runs, but not the cluster key', async () => {
     const master = await cluster.master();
     const made = await master.post('/tokens', { kind: 'join', role: 'worker' });
     const tokenFile = join(master.dataDir, '..', 'worker-token');
     await writeFile(tokenFile, made.json.token);
     const worker = await cluster.add(['--join', master.meshTarget, '--token-file', tokenFile]);
     const runs: string[] = [];
-    const there = await eventually('a run on it', async () => {
+    const there = await eventually('a run on the worker', async () => {
       runs.push((await submit(master, { parameters: { input_size: UNTIL_WOKEN } }, '')).run_id);
       const { runs: placed } = (await master.get('/runs?state=running')).json;
       return placed.find(({ node }: { node: string }) => node === worker.peer);
@@ -170,7 +170,7 @@ describe('secrets in a cluster', () => {
     assert.deepEqual(await keysOf(worker), []);
   });
 
-  test('nothing of them is in any log, answer, listing or file', async () => {
+  test('no secret appears in any log, response, listing or file', async () => {
     const master = await cluster.master();
     for (const node of cluster.up) {
       for (const path of [

@@ -7,7 +7,7 @@ import { follow } from '../support/follow-events.ts';
 
 const TASKS = 60;
 
-test('members that the log no longer reaches get on by the state of the master', async () => {
+test("members that are behind the compacted log catch up from the master's snapshot", async () => {
   await using cluster = await TestCluster.of(3, ['--compact-after', '20']);
   const master = await cluster.master();
   const away = await cluster.follower();

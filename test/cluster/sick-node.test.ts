@@ -11,12 +11,12 @@ import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
 
 /** The master learns a node's capacity shortly after it joins, and cannot place runs there before that. */
 const untilBothAreHeard = (cluster: TestCluster) =>
-  eventually('both to be heard', async () => {
+  eventually('both nodes to report their capacity', async () => {
     const { members } = (await (await cluster.master()).get('/cluster')).json;
     return members.filter(({ llc }: Worker) => llc.length > 0).length === 2;
   });
 
-test('runs whose interpreter one node lacks all succeed on the other, and health names what to mend', async () => {
+test('runs whose interpreter is missing on one node all succeed on the other, and health names the node', async () => {
   const place = await mkdtemp(join(tmpdir(), 'fsched-interpreter-'));
   try {
     await chmod(place, 0o755);
@@ -53,7 +53,7 @@ test('runs whose interpreter one node lacks all succeed on the other, and health
   }
 });
 
-test('a node tells which of the usual interpreters it lacks, and no run or benchmark is tried there', async (t) => {
+test('a node reports the common interpreters that it lacks, so no such run or benchmark is tried there', async (t) => {
   const { PATH = '' } = process.env;
   const program = 'lua';
   // A search path with everything except that interpreter, which this machine may have.
@@ -82,7 +82,7 @@ test('a node tells which of the usual interpreters it lacks, and no run or bench
   assert.equal(measured.status, 200, JSON.stringify(measured.json));
 });
 
-test('a node for which there is no launcher runs programs as others do, and health says what to mend', {
+test('a node without the native launcher still runs programs, and health gives the cause', {
   skip: NEEDS_ROOT || (!HAS_NAMESPACES && 'without a view of its own it finds the launcher'),
 }, async () => {
   const place = await mkdtemp(join(tmpdir(), 'fsched-no-compiler-'));
@@ -104,7 +104,7 @@ test('a node for which there is no launcher runs programs as others do, and heal
   }
 });
 
-test('a run with which two nodes died has failed, and says which they were', async () => {
+test('a run fails after two nodes died while executing it, and its error names them', async () => {
   await using cluster = await TestCluster.of(3);
   const first = await cluster.master();
   await first.upload('wait.sh', 'sleep 600\n', { name: 'wait', command: 'sh' });

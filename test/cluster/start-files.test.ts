@@ -27,7 +27,7 @@ function isRead(path: string): boolean {
 }
 
 for (const option of ['token-file', 'api-token-file', 'config']) {
-  test(`a FIFO that nobody writes to, given as --${option}, leaves the node able to hear signals`, async () => {
+  test(`a node still handles signals while --${option} is a FIFO without a writer`, async () => {
     const path = join(folder, option);
     execFileSync('mkfifo', [path]);
     const places = [
@@ -43,7 +43,7 @@ for (const option of ['token-file', 'api-token-file', 'config']) {
     });
     const ended = once(node, 'exit');
     try {
-      await eventually('it reads the FIFO', () => isRead(path));
+      await eventually('the node to open the FIFO', () => isRead(path));
       // A process that blocks in open(2) would survive these signals, because its exit waits for that thread.
       node.kill('SIGTERM');
       // Two signals within 400 ms count as one.

@@ -37,7 +37,7 @@ async function bundle(node: DaemonProcess, file: string) {
   );
 }
 
-test('a support bundle tells of a node with a master, without one, and when it is down, and no secret', async () => {
+test('a support bundle describes a node with a master, without one, and when down, and contains no secret', async () => {
   await using cluster = await TestCluster.of(3);
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };
@@ -52,7 +52,7 @@ test('a support bundle tells of a node with a master, without one, and when it i
   );
   const keys = contents.filter((content) => content !== null);
   const sealed = JSON.parse(keys[1]?.toString() ?? '{}').keys;
-  assert.ok(keys.length >= 3 && sealed.length > 0, 'there is something to be found');
+  assert.ok(keys.length >= 3 && sealed.length > 0, 'the search has something to find');
   const token = await readFile(cluster.tokenFile, 'utf8');
   const secrets = [...keys, ...sealed, token.trim(), node.apiToken, PLANTED, OF_A_FUNCTION];
 
@@ -60,7 +60,11 @@ test('a support bundle tells of a node with a master, without one, and when it i
   await bundle(node, path('whole'));
   const whole = await open(path('whole'), secrets);
   assert.deepEqual(JSON.parse(whole['about.json'] ?? ''), { node: node.name, runs: true, missing: {} });
-  assert.equal(JSON.parse(whole['config.json'] ?? '').logLevel, 'debug', 'what it was started with');
+  assert.equal(
+    JSON.parse(whole['config.json'] ?? '').logLevel,
+    'debug',
+    "the bundle has the node's start options",
+  );
   assert.equal(JSON.parse(whole['inspection.json'] ?? '').node.id, node.peer);
   assert.match(whole['metrics.txt'] ?? '', /fsched_build_info/);
   assert.match(whole['log.ndjson'] ?? '', /"room":"master"/);

@@ -22,11 +22,11 @@ async function overwrite(node: DaemonProcess): Promise<void> {
   await file.utimes(1, 1);
 }
 
-test('a file that was overwritten on all nodes but one is never run, and is whole again', async () => {
+test('a task file that is corrupted on all nodes but one is never run, and is repaired', async () => {
   await using cluster = await TestCluster.of(3);
   const [first, ...others] = cluster.nodes as [DaemonProcess, ...DaemonProcess[]];
   await first.upload('squares.mjs', SQUARES, { command: NODE });
-  await eventually('it lies on all three', async () => {
+  await eventually('a copy on all three nodes', async () => {
     const copies = await Promise.all(
       cluster.nodes.map((node) => readFile(fileOn(node), 'utf8').catch(String)),
     );
@@ -40,7 +40,7 @@ test('a file that was overwritten on all nodes but one is never run, and is whol
     assert.equal(json.result?.stdout, '328350\n', JSON.stringify(json));
   for (const node of others) {
     await eventually(
-      'it is mended',
+      'the file to be repaired',
       async () => (await readFile(fileOn(node), 'utf8').catch(String)) === SQUARES,
     );
     const { troubles } = (await node.get('/healthz')).json;
@@ -48,7 +48,7 @@ test('a file that was overwritten on all nodes but one is never run, and is whol
   }
 });
 
-test('an archive is looked at when it comes, and unpacked for its runs on any node', async () => {
+test('an archive is validated at upload, and unpacked for its runs on any node', async () => {
   await using cluster = await TestCluster.of(2);
   const follower = await cluster.follower();
   const main = "import word from './lib/word.mjs'; console.log(word, process.env.MODE)";
@@ -71,7 +71,7 @@ test('an archive is looked at when it comes, and unpacked for its runs on any no
   assert.deepEqual([refused.status, refused.json.message], [400, 'there is no file main.mjs in the archive']);
 });
 
-test('a task is deleted by any node, with its runs by force, and can be uploaded again', async () => {
+test('a task is deleted through any node, force cancels its runs, and it can be uploaded again', async () => {
   await using cluster = await TestCluster.of(2);
   const follower = await cluster.follower();
   const old = await follower.upload('sleeper.mjs', `${SLEEPER}\n`, { command: NODE });

@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 /** Sleeps briefly and then echoes its standard input, which identifies the run. */
 const PROGRAM = 'sleep 0.2\ncat\n';
 
-test('two tenants, a limit of one run, and the master is killed', async () => {
+test('two tenants stay isolated, and a limit of one run holds when the master is killed', async () => {
   await using cluster = await TestCluster.of(3);
   await cluster.untilVoters(3);
   const { first } = cluster;
@@ -39,7 +39,11 @@ test('two tenants, a limit of one run, and the master is killed', async () => {
   const theirs = await Promise.all([1, 2, 3, 4].map((number) => submit('theirs', number, { authorization })));
   const ours = await submit('ours', 0, {});
   const ids = theirs.map(({ json }) => json.run_id);
-  assert.equal((await submit('ours', 0, { authorization })).status, 404, 'functions of others are not there');
+  assert.equal(
+    (await submit('ours', 0, { authorization })).status,
+    404,
+    "another tenant's functions are not found",
+  );
   assert.equal((await follower.get(`/runs/${ours.json.run_id}`)).status, 200);
   const asked = await follower.request(`/runs/${ours.json.run_id}`, { headers: { authorization } });
   assert.equal(asked.status, 404);
@@ -57,7 +61,7 @@ test('two tenants, a limit of one run, and the master is killed', async () => {
   times.sort(([one = 0]: number[], [other = 0]: number[]) => one - other);
   for (const [at, [start = 0]] of times.entries()) {
     const [, before = 0] = times[at - 1] ?? [];
-    assert.ok(start >= before, `one run began ${before - start} ms before the one before it was over`);
+    assert.ok(start >= before, `a run began ${before - start} ms before the previous one finished`);
   }
   const { json } = await follower.get('/tenants');
   const acme = json.tenants.find(({ name }: { name: string }) => name === 'acme');

@@ -9,13 +9,13 @@ import { NODE, SQUARES } from './programs.ts';
 
 const SUM_OF_100 = '328350\n';
 
-test('three nodes: elect, forward, benchmark, run; the master is killed; all goes on; it comes back', async (t) => {
+test('a three-node cluster serves requests before, during and after the loss of its master', async (t) => {
   await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   const follower = await cluster.follower();
   let task = '';
 
-  await t.test('a follower takes an upload, a benchmark and a run for the master', async () => {
+  await t.test('a follower forwards an upload, a benchmark and a run to the master', async () => {
     task = await follower.upload('squares.mjs', SQUARES);
     const request = { command: NODE, task_id: task, input_size: 100 };
     const early = await follower.post('/controller/task/run', request);
@@ -37,20 +37,23 @@ test('three nodes: elect, forward, benchmark, run; the master is killed; all goe
     assert.equal(assisted.json.mode, 'ASSISTED');
   });
 
-  await t.test('a file of many windows goes through a follower to the disks of a majority', async () => {
-    const content = Buffer.alloc(
-      48 * 1024 * 1024,
-      Uint8Array.from({ length: 251 }, (_, i) => i),
-    );
-    const sha256 = hash('sha256', content);
-    await follower.upload('large.bin', content, { command: 'true' });
-    // No waiting: the copies must be complete when the upload is acknowledged.
-    const copies = cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', sha256)).filter(existsSync);
-    assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
-    for (const path of copies) assert.equal(hash('sha256', readFileSync(path)), sha256, path);
-  });
+  await t.test(
+    'a file that spans many flow-control windows goes through a follower to the disks of a majority',
+    async () => {
+      const content = Buffer.alloc(
+        48 * 1024 * 1024,
+        Uint8Array.from({ length: 251 }, (_, i) => i),
+      );
+      const sha256 = hash('sha256', content);
+      await follower.upload('large.bin', content, { command: 'true' });
+      // No waiting: the copies must be complete when the upload is acknowledged.
+      const copies = cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', sha256)).filter(existsSync);
+      assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
+      for (const path of copies) assert.equal(hash('sha256', readFileSync(path)), sha256, path);
+    },
+  );
 
-  await t.test('the tables are equal on all three', async () => {
+  await t.test('the state is the same on all three nodes', async () => {
     await cluster.untilStatesAreEqual();
   });
 

@@ -11,14 +11,14 @@ const CLIENT = { trace: '4bf92f3577b34da6a3ce929d0e0e4736', span: '00f067aa0ba90
 /** Prints the trace context that the program would pass on to its own calls. */
 const TELLER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
 
-test('a run is one tree over all nodes, from the variable of its client to that of its program', async () => {
+test("a run forms one span tree across nodes, from its client's TRACEPARENT to its program's", async () => {
   await using collector = await TraceCollector.start();
   await using cluster = await TestCluster.of(3, ['--otlp-endpoint', collector.url]);
   const follower = await cluster.follower();
   await follower.upload('teller.mjs', TELLER, { command: NODE });
   const environment = { ...follower.environment, TRACEPARENT: `00-${CLIENT.trace}-${CLIENT.span}-01` };
   // Until all members have reported that they store trace contexts, a run starts its own trace.
-  const spans = await eventually('a whole tree', async () => {
+  const spans = await eventually('a complete span tree', async () => {
     const { stdout } = await promisify(execFile)(
       process.execPath,
       [BUNDLE, 'submit', 'teller', '--wait', '300s', '--json'],
@@ -32,7 +32,7 @@ test('a run is one tree over all nodes, from the variable of its client to that 
     const [, trace, program] = result.stdout.trim().split('-');
     await eventually('its program', () => collector.spans.find(({ spanId }) => spanId === program));
     // Each node exports its own spans on its own schedule.
-    return eventually('all that lies between', () => {
+    return eventually('all intermediate spans', () => {
       const told = collector.spans.filter(({ traceId }) => traceId === trace);
       const known = new Set([CLIENT.span, ...told.map(({ spanId }) => spanId)]);
       return told.every(({ parentSpanId }) => known.has(parentSpanId)) && told;

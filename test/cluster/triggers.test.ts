@@ -64,7 +64,7 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     });
   const warns = async () => JSON.stringify(await api.ok('GET', '/cluster')).includes('fsched trigger list');
 
-  await t.test('a message over TLS gets an exact reply, and its id one run', async () => {
+  await t.test('a message over TLS gets an exact reply, and one message id gives one run', async () => {
     await user.ok(
       'trigger',
       'add',

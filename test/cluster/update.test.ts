@@ -38,7 +38,7 @@ function addCurrent(cluster: TestCluster, flags: readonly string[]): Promise<Dae
   return node.start();
 }
 
-test('nodes are updated one after the other, the master last, and the cluster goes on', {
+test('the cluster keeps working while its nodes are upgraded one by one, the master last', {
   skip,
 }, async () => {
   await using cluster = await TestCluster.of(3, [], older);

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
-test('a run that is over is told by the next master when the first could not', async () => {
+test('the next master delivers a webhook event that the first could not', async () => {
   const secret = randomBytes(32);
   const events: { readonly isSigned: boolean; readonly type: string; readonly id: string }[] = [];
   let status = 500;
@@ -36,11 +36,11 @@ test('a run that is over is told by the next master when the first could not', a
       function_name: 'squares',
       parameters: { input_size: 4 },
     });
-    await eventually('an event that is refused', () => events.length > 0);
+    await eventually('a rejected delivery', () => events.length > 0);
     await master.kill('SIGKILL');
     status = 204;
     const next = await cluster.master();
-    await eventually('an event that is taken', async () => {
+    await eventually('an accepted delivery', async () => {
       const [webhook] = (await next.get('/webhooks')).json.webhooks;
       return webhook.pending === 0 && webhook.last_sent_at !== null;
     });

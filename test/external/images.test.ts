@@ -207,7 +207,7 @@ test('images from buildah', { skip }, async (t) => {
       assert.equal((await call(cluster.first, name)).cwd, '/var/task');
   });
 
-  await t.test('a full disk and a node without a sandbox are named', async () => {
+  await t.test('the errors for a full disk and for a node without a sandbox name the cause', async () => {
     using disk = new SmallDisk(128 * 1024 ** 2);
     await using small = await TestCluster.create(flags);
     const node = await small.add([], disk.path);

@@ -31,7 +31,7 @@ async function heard(from: Node, to: readonly Node[], sequence: number) {
   }
 }
 
-test('sixteen nodes on one address hear the capacity of each, as it was said', async () => {
+test('sixteen nodes on one address all receive the capacity notices of the others unchanged', async () => {
   // By default, gossipsub ignores a peer that shares its address with fourteen others.
   await using fleet = await Fleet.of(16);
   await fleet.form();
@@ -48,10 +48,10 @@ test('sixteen nodes on one address hear the capacity of each, as it was said', a
   const got = b.recorder.notices.find(({ node }) => node === a.mesh.id);
   assert.deepEqual(got, notice(a.mesh.id, got?.sequence ?? 0));
   const own = a.recorder.notices.filter(({ node }) => node === a.mesh.id);
-  assert.deepEqual(own, [], 'nobody hears itself');
+  assert.deepEqual(own, [], 'no node receives its own notice');
 });
 
-test('the digest of the master is heard', async () => {
+test('members receive the digest of the master', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -70,7 +70,7 @@ test('the digest of the master is heard', async () => {
   assert.deepEqual(b.recorder.digests, [digest]);
 });
 
-test('a member that speaks for another, or nonsense, is not heeded', async () => {
+test('notices that impersonate another member or are malformed are ignored', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
   const [liar, victim, listener] = [fleet.at(0), fleet.at(1), fleet.at(2)];
@@ -88,7 +88,7 @@ test('a member that speaks for another, or nonsense, is not heeded', async () =>
   );
 });
 
-test('clusters on different ids do not hear each other', async () => {
+test('clusters with different ids do not receive the gossip of each other', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
   const [a, b, c] = [fleet.at(0), fleet.at(1), fleet.at(2)];
@@ -99,7 +99,7 @@ test('clusters on different ids do not hear each other', async () => {
   await heard(a, [c], 100);
 });
 
-test('a member that floods is heard a little, then not at all, and others are heard throughout', async () => {
+test('a member that floods is throttled and then ignored, without affecting the others', async () => {
   await using fleet = await Fleet.of(2);
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const flooder = await gossiping();
@@ -119,7 +119,7 @@ test('a member that floods is heard a little, then not at all, and others are he
             ({ protocol, direction }) => direction === 'outbound' && protocol.startsWith('/meshsub/'),
           ),
         );
-    await eventually('gossip has a stream', hasStream);
+    await eventually('a gossip stream', hasStream);
     // Large notices use more of the allowance. A slow machine cannot sign small ones much faster than the limit.
     const share = { attempt: 1, domain: 0, ways: 1, hold: 'counted', mask: null, sensitive: true } as const;
     const runs = Array.from({ length: 400 }, (_, i) => ({
@@ -134,13 +134,16 @@ test('a member that floods is heard a little, then not at all, and others are he
       await flooder.services.gossip.publish(capacityTopic('test'), bytes).catch(() => {});
       // Both ends are in this process, so yield to let the receiver run.
       if (sequence % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
-      assert.ok(sequence < 100_000, 'it floods and is listened to');
+      assert.ok(sequence < 100_000, 'the flooder is still being accepted');
     }
     await heard(b, [a], 1);
     const count = a.recorder.notices.filter(({ node }) => node === id).length;
     // One author's burst allowance plus its rate, over the time that the test actually took.
     const most = 2 + MAX_MESSAGE_BYTES / 4096 + (32 * (performance.now() - begun)) / 1000;
-    assert.ok(count > 0 && count <= most, `${count} of ${sequence} notices were heard, ${most} may be`);
+    assert.ok(
+      count > 0 && count <= most,
+      `${count} of ${sequence} notices were received, and at most ${most} are allowed`,
+    );
   } finally {
     await flooder.stop();
   }
@@ -160,7 +163,7 @@ function gossiping(): Promise<Libp2p<{ gossip: GossipSub; identify: unknown }>> 
   });
 }
 
-test('a stranger is neither heard nor told anything, and is both from the moment that it is a member', async () => {
+test('a non-member neither sends nor receives gossip until it becomes a member', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];

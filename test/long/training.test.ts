@@ -37,12 +37,12 @@ describe('training', () => {
     base = await trained(1);
   });
 
-  test('gives the same weights for the same seed, others for another', async () => {
+  test('gives the same weights for the same seed, and different weights for another', async () => {
     assert.deepEqual(encodeWeights(await trained(1)), encodeWeights(base));
     assert.notDeepEqual(encodeWeights(await trained(2)), encodeWeights(base));
   });
 
-  test('learns: longer is better on other functions', async () => {
+  test('gives a lower loss on unseen functions with more steps', async () => {
     const questions = makeExamples(families([6, 16]), 100, 3);
     const shorter = await trained(1, 10);
     const loss = (weights: ModelWeights): number => scoreOf(weights, questions).loss;
@@ -56,7 +56,7 @@ describe('training', () => {
     assert.deepEqual(drawn, [1, 2, 3]);
   });
 
-  test('is given up in its middle, and leaves no tensors', async () => {
+  test('can be aborted midway without leaking tensors', async () => {
     const giveUp = new AbortController();
     const { numTensors } = backend.tf.memory();
     setImmediate(() => giveUp.abort());
@@ -70,7 +70,7 @@ describe('training', () => {
     assert.equal(backend.tf.memory().numTensors, numTensors);
   });
 
-  test('goes on with the tasks of a cluster, and is judged on some that it did not see', async () => {
+  test('fine-tunes on the tasks of a cluster, and is scored on held-out tasks', async () => {
     const request = { tasks: tasks([40, 44, 48, 52, 56]), seed: 7 };
     const result = await retrain(base, request, { backend, shipped: SHIPPED }, FURTHER);
     const decoded = decodeWeights(result.weights);
@@ -83,7 +83,7 @@ describe('training', () => {
     }
     assert.ok(
       result.after.loss < result.before.loss,
-      'these tasks are like each other, and like none before',
+      'fine-tuning helps, because these tasks resemble each other and none of the earlier ones',
     );
     assert.deepEqual(result.extent, { functions: 3 + 4, curves: 15 + 20, points: 16 * 35 });
     assert.equal(result.backend, backend.name);
@@ -111,7 +111,7 @@ describe('training', () => {
   });
 });
 
-test('examples are the same for the same seed, and never of a number that is none', () => {
+test('examples are the same for the same seed, and contain only finite numbers', () => {
   const made = makeExamples(SHIPPED, 200, 5);
   assert.deepEqual(made, makeExamples(SHIPPED, 200, 5));
   const { inputs, targets } = toLesson(made);

@@ -7,7 +7,7 @@ import { launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
 const WORDS = '<img src=x onerror=alert(1)>';
 const PROGRAM = `echo '${WORDS}'; exec sleep "$1"`;
 
-test('the dashboard shows what happens, does what is asked, and goes on when the master dies', {
+test('the dashboard shows live state, performs actions, and survives the loss of the master', {
   skip: WITHOUT_BROWSER,
 }, async (t) => {
   await using cluster = await TestCluster.of(3);
@@ -38,7 +38,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     await state('cancelled');
   });
 
-  await t.test('what others do appears by itself', async () => {
+  await t.test('changes by other clients appear without a reload', async () => {
     await view('Runs');
     await page.getByLabel('State').selectOption('succeeded');
     await page.getByText('No matching runs').waitFor();
@@ -46,7 +46,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     await page.getByRole('row', { name: /nap.*succeeded/ }).waitFor();
   });
 
-  await t.test('a node is drained and given runs again, and another leads', async () => {
+  await t.test('a node is drained and undrained, and leadership is transferred', async () => {
     await view('Cluster');
     const member = page.getByRole('article', { name: node.name });
     await member.getByRole('button', { name: `Drain ${node.name}` }).click();
@@ -59,7 +59,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     }
   });
 
-  await t.test('who may only read is offered nothing else; a wrong token is refused', async () => {
+  await t.test('a read-only token gets no actions, and a wrong token is refused', async () => {
     const { status, json } = await node.post('/tokens', { kind: 'api', scope: 'read' });
     assert.equal(status, 201, JSON.stringify(json));
     const { page: reader } = await visit(browser, `${node.rest}/ui#/functions`, json.token);
@@ -77,7 +77,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
     await reader.getByRole('alert').waitFor();
   });
 
-  await t.test('another master is told, and then what it does', async () => {
+  await t.test('a new master is shown, and so are its runs', async () => {
     await view('Runs');
     await master.kill('SIGKILL');
     const next = await cluster.master();
@@ -95,7 +95,7 @@ test('the dashboard shows what happens, does what is asked, and goes on when the
       .waitFor();
   });
 
-  await t.test('a node that is away is said to be, and the page goes on when it is back', async () => {
+  await t.test('an unreachable node is reported, and the page resumes when it is back', async () => {
     await node.kill('SIGKILL');
     // The open view reports it too, as soon as its own request fails.
     const notice = page.getByText('not responding').first();

@@ -162,7 +162,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     assert.equal(members[0].instances[0].task_id, null);
   });
 
-  await t.test('a queue names the full CPUs', async () => {
+  await t.test('the queue names full CPUs as its reason', async () => {
     const [{ llc }] = (await api.ok('GET', '/cluster')).members;
     await api.upload('nap', 'exec sleep 600');
     // The sleeping instance reserves no CPU, so one run takes each domain, and the last is queued.

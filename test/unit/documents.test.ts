@@ -11,14 +11,14 @@ const DOCUMENTS = ['*.md', 'docs/**/*.md', 'predictor/data/*.md'];
 const anchorsOf = (text: string): Set<string> =>
   new Set([...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => anchorOf(heading)));
 
-test('docs/errors.md says of each code what to do, with its status', () => {
+test('docs/errors.md gives the status and the remedy for each error code', () => {
   const text = readFileSync(join(ROOT, 'docs/errors.md'), 'utf8');
   const rows = [...text.matchAll(/^\| `([A-Z_]+)` \| (\d{3}) \| [^|]{10,} \| [^|]{5,} \|$/gm)];
   const told = Object.fromEntries(rows.map(([, code, status]) => [code, Number(status)]));
   assert.deepEqual(told, { ...STATUS_OF });
 });
 
-test('links of the documents lead to files and headings that are there', () => {
+test('links in the documents point to existing files and headings', () => {
   const broken: string[] = [];
   for (const name of globSync(DOCUMENTS, { cwd: ROOT })) {
     const text = readFileSync(join(ROOT, name), 'utf8');

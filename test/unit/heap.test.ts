@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Heap } from '../../node/lib/heap.ts';
 
-test('the first of a heap is the least of what is in it, whoever has come and gone', () => {
+test('a heap always has its smallest element first, after any additions and removals', () => {
   const step = fc.record({ value: fc.integer({ min: 0, max: 50 }), leaves: fc.option(fc.nat(60)) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {

@@ -22,7 +22,7 @@ function relinked(text: string, from = 'docs/a.md') {
   return { text: relink(text, from, 'sub/page.md', known), needed };
 }
 
-test('links of a document lead to pages, and to files that the site brings', () => {
+test('links in a document are rewritten to pages, or to files that the site includes', () => {
   const { text, needed } = relinked(
     '[a](#b-c) [r](../README.md#x) [l](../LICENSE) ![p](b.svg) [w](https://a.b/c.md)',
   );
@@ -33,12 +33,12 @@ test('links of a document lead to pages, and to files that the site brings', () 
   assert.deepEqual(needed, ['LICENSE', 'docs/b.svg']);
 });
 
-test('a link that leads nowhere, or to a document without a page, is refused', () => {
+test('a link without a target, or to a document without a page, is refused', () => {
   assert.throws(() => relinked('[x](gone.md)'), /docs\/a\.md: the link gone\.md leads nowhere/);
   assert.throws(() => relinked('[x](hidden.md)'), /docs\/hidden\.md has no page/);
 });
 
-test('the reference of REST has each endpoint, and its links lead to types and errors', async () => {
+test('the REST reference has every endpoint, and links to its types and errors', async () => {
   const pages = restPages(await readOpenApi());
   const text = pages.map((page) => page.text).join('\n');
   const endpoints = [...text.matchAll(/^`([A-Z]+ \/\S*)` · /gm)].map(([, endpoint]) => endpoint);
@@ -53,7 +53,7 @@ test('the reference of REST has each endpoint, and its links lead to types and e
   assert.deepEqual(anchors(/errors\.md#([^)]+)\)/g).difference(codes), new Set());
 });
 
-test('links of the built site to pages, files and headings that are not there are found', (t) => {
+test('dead links to pages, files and headings are found in the built site', (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'fsched-site-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const linksTo = (...links: readonly string[]) => links.map((link) => `<a href="${link}">x</a>`).join('');

@@ -38,7 +38,7 @@ test('saves, new directories, deletions and changes during a deployment are all 
   await watcher.changed();
 });
 
-test('ignored files, files of editors and the neighbours of a single file are no change', async (t) => {
+test('ignored files, editor files and the siblings of a watched file do not count as changes', async (t) => {
   for (const isFile of [false, true]) {
     const { root, at, saveAtomically } = setUp(t);
     using watcher = new SourceWatcher(isFile ? at('app.py') : root);

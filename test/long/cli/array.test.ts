@@ -5,7 +5,7 @@ import { readRange } from '../../../cli/arrays/source.ts';
 
 const arrayOf = (range: string, parameters?: string) => readRange(range, parameters).items;
 
-test('each run of an array gets its number, beside the parameters as they were written', () => {
+test('each run of an array gets its index, and its other parameters stay as written', () => {
   assert.deepEqual(arrayOf('7-7'), ['{"array_index":7}']);
   assert.deepEqual(
     arrayOf('0-25:10', ' {"id": 9007199254740993} '),
@@ -13,14 +13,14 @@ test('each run of an array gets its number, beside the parameters as they were w
   );
 });
 
-test('an array is refused that is empty, huge or none, or whose parameters have no place for a number', () => {
+test('an empty, huge or malformed range is refused, as are parameters that cannot take an index', () => {
   for (const range of ['', '5', '2-1', '2-1:5', '1-9:0', '0-100000', '1-2,4'])
     assert.throws(() => arrayOf(range), /--array: .*1-100/, range);
   for (const parameters of ['1', 'null', '[{}]', '{"array_index": 1}'])
     assert.throws(() => arrayOf('1-2', parameters), /an object without it/, parameters);
 });
 
-test('--after with nothing in it, as a command leaves it that failed, starts nothing', () => {
+test('a blank --after, such as the output of a failed command, is refused', () => {
   assert.throws(() => urgencyOf({ after: ' ' }), /at least one run/);
   assert.deepEqual(
     [urgencyOf({ after: 'a' }).after, urgencyOf({ after: 'a,b\nc' }).after],

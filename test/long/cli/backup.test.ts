@@ -46,7 +46,7 @@ async function nodeThat(ends: 'ends' | 'breaks' | 'waits', bytes: Uint8Array) {
   };
 }
 
-test('a whole backup takes the place of the old one, and only its owner may read it', async () => {
+test('a complete backup replaces the old file, and only its owner can read it', async () => {
   await writeFile(file, 'of yesterday', { mode: 0o644 });
   await using node = await nodeThat('ends', whole);
   const { exitCode, stdout, stderr } = await bundle.run(['backup', file, '--json', '--api', node.url]);
@@ -58,7 +58,7 @@ test('a whole backup takes the place of the old one, and only its owner may read
   assert.deepEqual(await readdir(folder), ['cluster.backup']);
 });
 
-test('what breaks off, or is no backup, leaves the old one and nothing else', async () => {
+test('a truncated or invalid download leaves the old backup and no other file', async () => {
   await writeFile(file, 'of yesterday');
   for (const [ends, bytes] of [
     ['breaks', whole.subarray(0, -1)],
@@ -74,7 +74,7 @@ test('what breaks off, or is no backup, leaves the old one and nothing else', as
   }
 });
 
-test('Ctrl-C leaves nothing', async () => {
+test('Ctrl-C during a backup leaves no file', async () => {
   await rm(file, { force: true });
   await using node = await nodeThat('waits', whole.subarray(0, -1));
   const child = spawn(process.execPath, [bundle.program, 'backup', file, '--api', node.url]);
@@ -87,7 +87,7 @@ test('Ctrl-C leaves nothing', async () => {
   assert.deepEqual(await readdir(folder), []);
 });
 
-test('to standard output go the bytes alone; a device is not replaced', async () => {
+test("standard output gets only the backup's bytes, and a device is never replaced", async () => {
   await using node = await nodeThat('ends', whole);
   const child = spawn(process.execPath, [bundle.program, 'backup', '-', '--api', node.url]);
   const [bytes] = await Promise.all([bytesOf(child.stdout), once(child, 'exit')]);

@@ -45,7 +45,7 @@ test('a CSV column has one type, and no digits are lost', () => {
   );
 });
 
-test('items know their line in the file', () => {
+test('each item records its line in the file', () => {
   for (const text of ['\n{}\n\n{}', '[\n{},\n\n{}]', 'input_size\r\n1\r\n\r\n2'])
     assert.deepEqual(
       read(text).items.map(({ line }) => line),

@@ -11,7 +11,7 @@ const environment = { XDG_CONFIG_HOME: home };
 const folder = join(home, 'fsched');
 const write = (text: string): void => writeFileSync(join(folder, 'clusters.json'), text);
 
-test('a cluster that has a name is found by it, with what goes with it', () => {
+test("a cluster's name resolves to its address, token file, CA file and tenant", () => {
   assert.equal(knownCluster('prod', environment), null);
   mkdirSync(folder);
   const prod = {
@@ -26,7 +26,7 @@ test('a cluster that has a name is found by it, with what goes with it', () => {
     assert.equal(knownCluster(other, environment), null, other);
 });
 
-test('what is wrong with the file is said', () => {
+test('an invalid clusters.json gives an error that names the file', () => {
   for (const entry of [{}, { api: 1 }, { api: 'http://x', token: 'secret' }, 'http://x', null]) {
     write(JSON.stringify({ prod: entry }));
     assert.throws(() => knownCluster('prod', environment), /clusters\.json: .*\bprod\b.*apiTokenFile/);

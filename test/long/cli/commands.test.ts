@@ -37,7 +37,7 @@ test('NAME@VERSION names one of several tasks', async () => {
   assert.equal((await fsched(['task', 'show', 'sort@3'], answers)).exitCode, 6);
 });
 
-test('what is no text is passed on names what is gone, and cancels runs only when it is told to', async () => {
+test('task delete names the deleted task, and cancels its runs only with --force', async () => {
   const path = `/tasks/${task.task_id}`;
   const answer = (runs: readonly string[]): FakeAnswer => [
     200,
@@ -63,7 +63,7 @@ test('what is no text is passed on names what is gone, and cancels runs only whe
   assert.match(refused.stderr, /1 runs of task x/);
 });
 
-test('a function is given so many runs at a time, or none such limit', async () => {
+test('task limit sets or removes the concurrency limit of a function', async () => {
   const path = `/tasks/${task.task_id}/limits`;
   const limit = (runs: string, max_running: number | null) =>
     fsched(['task', 'limit', 'sort', runs], {
@@ -80,7 +80,7 @@ test('a function is given so many runs at a time, or none such limit', async () 
 });
 
 describe('other commands', () => {
-  test('tenants are listed with what they have of what they may have, and changed in part', async () => {
+  test('tenants lists usage against limits, and tenants set changes only the given limits', async () => {
     const limits = { runs: 8, ways: null, way_seconds_per_day: 5000, queued: null, stored_bytes: 2 ** 31 };
     const tenant = {
       ...{ name: 'acme.web', weight: 3, limits, running: 2, ways: 7, queued: 1, stored_bytes: 2048 },
@@ -105,7 +105,7 @@ describe('other commands', () => {
     assert.equal((await fsched(['tenants', 'set', 'acme.web', '--stored', 'much'], answers)).exitCode, 2);
   });
 
-  test('a run is handed in with how urgent it is, for a tenant', async () => {
+  test('submit sends the priority, deadlines, time limit and tenant', async () => {
     const answers = { 'POST /submit': [202, { run_id: 'run123', state: 'queued' }] } as const;
     const flags = ['--priority', '-3', '--start-by', '10m', '--finish-by', '2030-01-31T12:00:00Z'];
     const { seen } = await fsched(
@@ -150,7 +150,7 @@ describe('other commands', () => {
     assert.equal(await uploaded.text(), 'print("sorted")\n'.repeat(5000));
   });
 
-  test('a name that every object has is no command', async () => {
+  test('a name inherited from Object.prototype is an unknown command', async () => {
     for (const name of ['constructor', 'toString']) {
       const { exitCode, stderr } = await fsched([name], {});
       assert.equal(exitCode, 2);
@@ -158,7 +158,7 @@ describe('other commands', () => {
     }
   });
 
-  test('task upload sends the name of a file as it is, and refuses what is no file that it may read', async () => {
+  test('task upload sends the file name unchanged, and refuses anything but a readable regular file', async () => {
     const file = join(folder, 'a "name" of ü.py');
     await writeFile(file, 'x');
     const fifo = join(folder, 'fifo');
@@ -183,7 +183,7 @@ describe('other commands', () => {
     }
   });
 
-  test('task upload ends when it is refused, though the node takes no more of it', {
+  test('task upload exits after a refusal, even if the node stops reading the body', {
     timeout: HANG_MS,
   }, async () => {
     const file = join(folder, 'large');
@@ -200,7 +200,7 @@ describe('other commands', () => {
     assert.deepEqual([ended.exitCode, ended.stderr], [5, 'fsched: too large\n']);
   });
 
-  test('a message of a node cannot move the cursor', async () => {
+  test('an error message from a node cannot move the cursor', async () => {
     const { stderr } = await fsched(['model'], {
       'GET /predictor/model': [409, { message: 'a\u001b[2Jb', code: 'CONFLICT' }],
     });
@@ -311,7 +311,7 @@ describe('other commands', () => {
     }
   });
 
-  test('what is no text is passed on to the byte, and flagged', async () => {
+  test('binary output is passed on byte for byte, with a warning', async () => {
     const stdout_base64 = Buffer.from('the bytes').toString('base64');
     const binary = { ...run, result: { ...result, stdout: 'the text', stdout_base64 } };
     const waited = await fsched(['submit', 'sort', '--wait', '5s'], { 'POST /submit': [200, binary] });
@@ -324,7 +324,7 @@ describe('other commands', () => {
     assert.match(stderr, /standard output is binary/);
   });
 
-  test('logs passes the bytes on and ends like the run', async () => {
+  test('logs passes the output through, and its exit code reflects the state of the run', async () => {
     const { exitCode, stdout, seen } = await fsched(['logs', 'run123', '--follow'], {
       'GET /runs/run123': [200, { ...run, state: 'failed' }],
       'GET /runs/run123/output': [200, 'line\n'],
@@ -333,7 +333,7 @@ describe('other commands', () => {
     assert.equal(seen[1]?.request, 'GET /runs/run123/output?stream=stdout&follow=true');
   });
 
-  test('logs gives up when --timeout is over, and not before', async () => {
+  test('logs --follow gives up when --timeout expires, and not before', async () => {
     await using server = await serving(({ url }, response) => {
       if (url === '/runs/run123') response.end(JSON.stringify(run));
       else response.write('begun\n');
@@ -345,7 +345,7 @@ describe('other commands', () => {
     assert.equal(server.asked, 2);
   });
 
-  test('events go on after a break by the last id, until the node refuses', async () => {
+  test('events reconnects from the last id after a disconnection, until the node refuses', async () => {
     const seen: unknown[] = [];
     const left = { type: 'member-left', id: 43, at: null, node: runEnded.node, node_name: null };
     await using node = await serving(({ url, headers }, response) => {
@@ -380,7 +380,7 @@ describe('other commands', () => {
     assert.match(stderr, /reconnecting.*\n.*reconnected.*\n.*revoked/);
   });
 
-  test('events end when their node was removed, and it is said where to go on', async () => {
+  test('events exits when its node is removed, and prints how to resume elsewhere', async () => {
     const reason = 'this node was removed from its cluster';
     const end = { type: 'events-ended', id: 43, at: null, reason };
     await using node = await serving((_, response) => {
@@ -392,7 +392,7 @@ describe('other commands', () => {
     assert.match(stderr, /--api URL --after 43/);
   });
 
-  test('an empty id names nothing, were there only one', async () => {
+  test('an empty id is refused, even if only one object exists', async () => {
     const answers: Readonly<Record<string, FakeAnswer>> = {
       'GET /runs': [200, { runs: [run] }],
       'GET /tasks': tasks,
@@ -417,7 +417,7 @@ describe('other commands', () => {
     }
   });
 
-  test('cancel and workers remove find what is meant', async () => {
+  test('cancel resolves an id prefix, and workers remove resolves a node name', async () => {
     const answers: Readonly<Record<string, FakeAnswer>> = {
       'GET /runs': [200, { runs: [run] }],
       'GET /runs/run123': [200, run],
@@ -466,7 +466,7 @@ describe('other commands', () => {
     assert.deepEqual([late.exitCode, /it stays drained/.test(late.stderr)], [7, true], late.stderr);
   });
 
-  test('drain warns of a voter without which there is no master', async () => {
+  test('drain warns if stopping the voter would lose the quorum', async () => {
     const answers: Readonly<Record<string, FakeAnswer>> = {
       'GET /cluster': [200, { ...cluster, members: cluster.members.map((each) => ({ ...each, runs: 0 })) }],
       [`POST /cluster/workers/${cluster.members[0]?.id}/drain`]: [200, { drained: true }],
@@ -475,7 +475,7 @@ describe('other commands', () => {
     assert.match(stdout, /quorum.* 0 of 1 voters/);
   });
 
-  test('members transfer tells who leads in the end', async () => {
+  test('members transfer reports which node is master afterwards', async () => {
     const [alpha, beta] = cluster.members;
     const answers = (master: string | undefined, term: number): Readonly<Record<string, FakeAnswer>> => ({
       'GET /cluster': [200, { ...cluster, master, term }],

@@ -11,19 +11,19 @@ import { BUNDLE } from '../../support/daemon-process.ts';
 import { task } from './fixtures.ts';
 import { FakeNode } from './run-cli.ts';
 
-describe('what may come next', async () => {
+describe('completion candidates', async () => {
   const program = await makeProgram({});
   const at = (line: string) => {
     const { words, value, prefix } = expectedAt(program, line.split(' '));
     return value === null ? words.map((word) => prefix + word.value) : `${prefix}<${value}>`;
   };
 
-  test('commands, and those of a command', () => {
+  test('include commands and subcommands', () => {
     assert.ok(at('').includes('start') && at('').includes('what-if'));
     assert.deepEqual(at('model '), ['explain', 'select', 'train']);
   });
 
-  test('values, by what the help calls them', () => {
+  test('identify a value by its placeholder in the help', () => {
     assert.equal(at('run '), '<task>');
     assert.equal(at('run --json --time-limit 1m squares '), '<size>');
     assert.equal(at('drain -- '), '<node>');
@@ -32,7 +32,7 @@ describe('what may come next', async () => {
     assert.deepEqual(at('cancel run '), []);
   });
 
-  test('options, and what they may be', () => {
+  test('include options and their choices', () => {
     assert.ok(at('run -').includes('--max-slowdown'));
     assert.ok(at('benchmark --profiler ').includes('wallclock'));
     assert.ok(at('benchmark --profiler=w').includes('--profiler=wallclock'));
@@ -40,7 +40,7 @@ describe('what may come next', async () => {
   });
 });
 
-test('words that bash took apart are whole again', () => {
+test('words that bash split at colons and equals signs are joined again', () => {
   const join = (...pieces: string[]) => joinPieces(pieces);
   assert.deepEqual(join('run', 'squ'), { words: ['run', 'squ'], cut: 0 });
   assert.deepEqual(join('run', '--api', 'http', ':', '//h', ':', '82', 'x'), {
@@ -98,7 +98,9 @@ describe('completion', () => {
 
   for (const shell of ['bash', 'zsh', 'fish'] as const) {
     const skip = spawnSync(shell, ['--version']).status !== 0 && `${shell} is not installed`;
-    test(`in ${shell}: commands, options, files, and names while a node answers`, { skip }, async () => {
+    test(`${shell} completes commands, options and files, and task names if a node responds`, {
+      skip,
+    }, async () => {
       const dangerous = { ...task, name: `${task.name} $(reboot)` };
       await using node = await FakeNode.start({ 'GET /tasks': [200, { tasks: [task, dangerous] }] });
       assert.deepEqual(await ask(shell, ['statu'], node.url), ['status']);

@@ -57,7 +57,7 @@ test('a call that is not all on the newest page is read from the start, with a n
   assert.match(stderr, /n7 .*4321/);
 });
 
-test("an older node's last 15 minutes are not passed off as the requested range", async () => {
+test("an older node's last 15 minutes are not presented as the requested range", async () => {
   await using node = await FakeNode.start({ 'GET /functions/f/stats': [200, { unreachable: [] }] });
   const { exitCode, stdout } = await bundle.run(['stats', 'f', '--since', '1d', '--api', node.url]);
   assert.deepEqual([exitCode, stdout], [EXIT.REFUSED, '']);

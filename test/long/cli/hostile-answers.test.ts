@@ -174,7 +174,7 @@ const lines = (text: string) => text.replaceAll('\n', ' ');
 
 describe('a hostile server', () => {
   for (const command of COMMANDS) {
-    test(`says nothing to a terminal through fsched ${command}`, async () => {
+    test(`cannot emit control characters through fsched ${command}`, async () => {
       for (const [numbers, refuses, json] of TRIES) {
         Object.assign(hostile, { numbers, refuses });
         const args = [...command.split(' '), '--api', hostile.url, ...(json ? ['--json'] : [])];
@@ -190,13 +190,13 @@ describe('a hostile server', () => {
     });
   }
 
-  test('loses nothing of its JSON, which is the same to a program', async () => {
+  test('has its JSON preserved exactly by --json', async () => {
     Object.assign(hostile, { numbers: false, refuses: false });
     const { stdout } = await bundle.run(['model', '--json', '--api', hostile.url]);
     assert.deepEqual(JSON.parse(stdout), poison(model, false));
   });
 
-  test('is not listened to for ever', async () => {
+  test('cannot keep the CLI reading an endless response', async () => {
     const endless = createServer((_request, response) => {
       const piece = Buffer.alloc(1024 ** 2, 0x20);
       const more = (): void => {
@@ -229,12 +229,12 @@ function atTerminal(args: readonly string[]): Promise<string> {
   });
 }
 
-describe('what a program wrote', { skip: hasTerminal ? false : 'there is no working script(1) here' }, () => {
+describe('untrusted output', { skip: hasTerminal ? false : 'there is no working script(1) here' }, () => {
   // A terminal ends lines with CR LF, and the CLI uses its own escape sequences for progress and colour.
   const OURS = new RegExp(`${ESC}\\[(\\d+A\\r${ESC}\\[J|\\d+m)|\\r\\n`, 'g');
 
   for (const command of COMMANDS) {
-    test(`does nothing to the terminal of fsched ${command}`, async () => {
+    test(`cannot control the terminal through fsched ${command}`, async () => {
       Object.assign(hostile, { numbers: false, refuses: false });
       const shown = await atTerminal([...command.split(' '), '--api', hostile.url]);
       assert.doesNotMatch(lines(shown.replace(OURS, ' ')), HARMFUL, JSON.stringify(shown));
@@ -248,7 +248,7 @@ describe('what a program wrote', { skip: hasTerminal ? false : 'there is no work
     assert.equal(piped.stdout, `${result.stdout}${HARM}`);
   });
 
-  test('stays readable at a terminal: text of all scripts, tabs, ends of lines', async () => {
+  test('keeps text in any script, tabs and line breaks on a terminal', async () => {
     const text = 'a\tb\nüñ 日本 👩‍👩‍👧 می‌خواهم\n';
     assert.equal(printableLines(text), text);
     assert.equal(printableLines('a\r\nb\rc'), 'a\nb�c');

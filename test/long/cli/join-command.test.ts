@@ -49,7 +49,7 @@ const typed = (line: string): string[] => {
 };
 
 describe('fsched join-command', () => {
-  test('prints one line that a shell understands: the token in a file, the members, the master first', async () => {
+  test('prints one shell line that saves the token to a file and lists the members, the master first', async () => {
     const shared = '/ip4/172.17.0.1/tcp/8300';
     const { stdout, stderr, asked } = await tell([
       [shared, '/ip4/10.0.0.1/tcp/8300', '/ip4/127.0.0.1/tcp/8300'],
@@ -65,20 +65,20 @@ describe('fsched join-command', () => {
     assert.match(stderr, / 1 node until 2025-01-31 .*fsched token revoke/);
   });
 
-  test('brackets of IPv6 reach the program', async () => {
+  test('quotes the brackets of IPv6 addresses', async () => {
     const { stdout } = await tell([['/ip6/2001:db8::1/tcp/8300']]);
     assert.deepEqual(typed(stdout).slice(0, 5), [
       ...['start', '--listen', '[::]:8300', '--join', '[2001:db8::1]:8300'],
     ]);
   });
 
-  test('says so where other machines reach no member', async () => {
+  test('warns if the members listen only on loopback', async () => {
     const { stdout, stderr } = await tell([['/ip4/127.0.0.1/tcp/8300']]);
     assert.match(stdout, /--data-dir \.\/node .*--join 127\.0\.0\.1:8300/);
     assert.match(stderr, /loopback.*--listen 0\.0\.0\.0:8300/);
   });
 
-  test('tells programs its parts', async () => {
+  test('prints the command and its parts with --json', async () => {
     const flags = ['--json', '--role', 'worker', '--uses', '3', '--ttl', '10m'];
     const { stdout, asked } = await tell([['/dns/node-1.example/tcp/8300']], ...flags);
     const { command, join: through, token_id: id, expires_at: until } = JSON.parse(stdout);

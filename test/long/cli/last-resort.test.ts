@@ -7,7 +7,7 @@ import { EXIT } from '../../../cli/exit-codes.ts';
 const host = fileURLToPath(new URL('./last-resort-host.ts', import.meta.url));
 
 for (const kind of ['rejection', 'exception']) {
-  test(`a daemon ends with a status of its own, and one line of log, at ${kind === 'rejection' ? 'a' : 'an'} ${kind} that nobody handles`, () => {
+  test(`an unhandled ${kind} ends the daemon with a dedicated exit code and one log line`, () => {
     const { status, stderr } = spawnSync(process.execPath, [host, kind], {
       encoding: 'utf8',
       timeout: 60_000,

@@ -95,7 +95,7 @@ describe('launcher', () => {
     assert.equal(code, 3);
   });
 
-  test('starts a node whose threads share heaps, in its own place', async () => {
+  test('starts a node with two malloc arenas, and execs it in place if Node is new enough', async () => {
     await using installed = await Installed.create('nested');
     for (const old of [true, false]) {
       const child = installed.spawn(['start', 'a b'], old);
@@ -109,7 +109,7 @@ describe('launcher', () => {
     ['none', ''],
     ['nested', '18.0.0'],
   ] as const) {
-    test(`says in one sentence what to do without a new Node (carried: ${carried} ${version})`, async () => {
+    test(`explains how to install Node if no recent one is available (carried: ${carried} ${version})`, async () => {
       await using installed = await Installed.create(carried, { version });
       const { stdout, stderr, code } = await installed.run([]);
       assert.equal(stdout, '');
@@ -119,7 +119,7 @@ describe('launcher', () => {
   }
 
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    test(`passes ${signal} on exactly once and ends as the program ends`, async () => {
+    test(`forwards ${signal} exactly once, and exits with the exit code of the program`, async () => {
       await using installed = await Installed.create('nested');
       const child = installed.spawn(['wait']);
       const [first] = (await once(child.stdout, 'data')) as [Buffer];
@@ -132,7 +132,7 @@ describe('launcher', () => {
     });
   }
 
-  test('takes its program with it when it is killed', async () => {
+  test('does not leave its program running when it is killed', async () => {
     await using installed = await Installed.create('nested');
     const child = installed.spawn(['wait']);
     await once(child.stdout, 'data');
@@ -141,7 +141,7 @@ describe('launcher', () => {
     assert.equal(await text(child.stdout), '');
   });
 
-  test('dies of the signal that its program died of', async () => {
+  test('exits with the signal that killed its program', async () => {
     await using installed = await Installed.create('nested');
     const { signal } = await installed.run(['die']);
     assert.equal(signal, 'SIGKILL');

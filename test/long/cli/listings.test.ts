@@ -8,7 +8,7 @@ import { audit, cluster, health, run, task, taskDetail } from './fixtures.ts';
 import type { FakeAnswer } from './run-cli.ts';
 
 describe('status', () => {
-  test('sums the cluster up', async () => {
+  test('summarizes the cluster', async () => {
     const { exitCode, stdout } = await fsched(['status'], {
       'GET /cluster': [200, cluster],
       'GET /healthz': [200, health],
@@ -45,7 +45,7 @@ describe('status', () => {
     assert.doesNotMatch(stdout, /master +none now/);
   });
 
-  test('bears the API token', async () => {
+  test('sends the API token', async () => {
     const file = join(folder, 'token');
     await writeFile(file, 'secret\n');
     const answers: Readonly<Record<string, FakeAnswer>> = {
@@ -89,7 +89,7 @@ describe('tables', () => {
     });
   }
 
-  test('peers: a node that is down was not heard now', async () => {
+  test('peers never shows a node that is down as seen now', async () => {
     const members = cluster.members.map((member) => ({ ...member, last_heard_seconds: 0.2 }));
     const { stdout } = await fsched(['peers'], { 'GET /cluster': [200, { ...cluster, members }] });
     const [, alpha, beta] = stdout.split('\n');
@@ -97,18 +97,18 @@ describe('tables', () => {
     assert.match(beta ?? '', /down +1 s ago/);
   });
 
-  test('--json is the answer of the API', async () => {
+  test('--json prints the API response', async () => {
     const { stdout } = await fsched(['runs', '--json', '--state', 'failed', '--limit', '3'], answers);
     assert.deepEqual(JSON.parse(stdout), { runs: [run] });
   });
 
-  test('runs and audit: call nodes by their names', async () => {
+  test('runs shows nodes by name, or by id if the name is unknown', async () => {
     assert.match((await fsched(['runs'], answers)).stdout, /run123 .* alpha /);
     const unknown = await fsched(['runs'], { 'GET /runs': [200, { runs: [run] }] });
     assert.match(unknown.stdout, /run123 .* …aaaaaaaa /);
   });
 
-  test('runs: tells of a second attempt, why there was one, and who has won', async () => {
+  test('runs shows a speculative attempt, its reason and its outcome', async () => {
     const race = {
       ...{ run_id: 's1', node: 'beta', after_seconds: 61, expected_seconds: 20, beaten_node: null },
     };
@@ -127,7 +127,7 @@ describe('tables', () => {
     assert.equal(won, `the run took 61.0 s on alpha${why} succeeded first`);
   });
 
-  test('runs: tells why there, and what sharing cost', async () => {
+  test('runs shows the reason for the node and the cost of sharing the cache', async () => {
     const band = { alone_seconds: 2, alone_least_seconds: 1.5, alone_most_seconds: 2.5 };
     const receipt = { ...band, sharing_cost_seconds: 1, basis: 'it had 2 ways' };
     const answer = { ...run, node_reason: 'alpha had room for it', receipt };
@@ -137,13 +137,13 @@ describe('tables', () => {
     assert.match(stdout, /^sharing cost +about 1.00 s of its 3.00 s for lack of cache: it had 2 ways$/m);
   });
 
-  test('runs: says how many more there are', async () => {
+  test('runs shows how many rows were left out', async () => {
     const page = { runs: [run], total: 310, next: '1.run123' };
     const { stdout } = await fsched(['runs', '--limit', '1'], { 'GET /runs': [200, page] });
     assert.match(stdout, /… and 309 more: --limit 310\n$/);
   });
 
-  test('task list and audit: so do they', async () => {
+  test('task list and audit show how many rows were left out', async () => {
     const tasks = { tasks: [task], total: 8, next: '1.a' };
     const list = await fsched(['task', 'list', '--limit', '1'], { 'GET /tasks': [200, tasks] });
     assert.match(list.stdout, /… and 7 more: --limit 8\n$/);
@@ -152,7 +152,7 @@ describe('tables', () => {
     assert.match(told.stdout, /… and 29 more: --limit 30\n$/);
   });
 
-  test('runs: asks for the next pages until there are as many as wanted', async () => {
+  test('runs fetches more pages until it reaches --limit', async () => {
     const page = { runs: Array.from({ length: 1000 }, () => run), total: 5000, next: '1.run123' };
     const { seen, stdout } = await fsched(['runs', '--limit', '1500'], {
       'GET /runs': [200, page],
@@ -164,7 +164,7 @@ describe('tables', () => {
     assert.match(stdout, /… and 3000 more: --limit 5000\n$/);
   });
 
-  test('asks for what was filtered', async () => {
+  test('runs passes its filters to the API', async () => {
     const { seen } = await fsched(['runs', '--state', 'failed', '--task', 'sort'], answers);
     const asked = seen.map(({ request }) => request);
     assert.ok(asked.includes(`GET /runs?state=failed&task_id=${task.task_id}&limit=20`), asked.join());

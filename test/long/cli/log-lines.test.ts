@@ -7,7 +7,7 @@ import { readableLine } from '../../../cli/log-lines.ts';
 const shown = (fields: object): string =>
   readableLine(`${JSON.stringify(fields)}\n`, new PassThrough()).replace(/^\d\d:\d\d:\d\d\.\d{3}/, 'TIME');
 
-test('a line of the log can be read', () => {
+test('a JSON log line is formatted as readable text', () => {
   const line = { level: 40, time: 1_700_000_000_123, node: 'alpha', room: 'master', run: 'r1', attempt: 2 };
   assert.equal(
     shown({ ...line, reason: 'no answer', held: { ways: 3 }, msg: 'run requeued' }),
@@ -16,7 +16,7 @@ test('a line of the log can be read', () => {
   assert.equal(shown({ level: 30, time: 0, msg: 'well' }), 'TIME info             well\n');
 });
 
-test('below a line stands where its error came from, and nothing in it reaches the terminal but text', () => {
+test('a stack trace follows its log line, and control characters are replaced', () => {
   const err = { type: 'Error', message: 'broke', stack: 'Error: broke\n  at a.ts:1\u001b[2J' };
   assert.equal(
     shown({ level: 50, time: 0, room: 'rest', err, peer: 'a\u001b[1m', msg: 'request failed\u0007' }),
@@ -25,6 +25,6 @@ test('below a line stands where its error came from, and nothing in it reaches t
   assert.match(shown({ level: 50, error: { code: 'GONE' }, msg: 'no' }), / {2}error={"code":"GONE"}\n$/);
 });
 
-test('what is no JSON stays as it is', () => {
+test('a line that is not JSON is left unchanged', () => {
   assert.equal(readableLine('(node:1) warning\n'), '(node:1) warning\n');
 });

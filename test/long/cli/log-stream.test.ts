@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { makeLogStream } from '../../../cli/log-stream.ts';
 
-test('a log on a full disk loses lines, tells how many, and goes on whole', () => {
+test('a log on a full disk drops lines, reports their number, and resumes on a new line', () => {
   let written = '';
   let room = 12;
   const stream = makeLogStream(undefined, (bytes) => {

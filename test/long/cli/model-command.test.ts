@@ -19,7 +19,7 @@ describe('model', () => {
     for (const line of text.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   };
 
-  test('shows what is in use, versions with scores, who holds which, and what was dropped', async () => {
+  test('shows the current model, the scores of each version, the version on each node and rejected versions', async () => {
     const { exitCode, stdout } = await fsched(['model'], answers);
     assert.equal(exitCode, 0);
     narrow(stdout);
@@ -68,7 +68,11 @@ describe('model', () => {
     const file = join(folder, 'picture.svg');
     const saved = await fsched(['model', 'explain', 'sort', '1000', '--svg', file], answers);
     assert.equal(saved.exitCode, 0);
-    assert.deepEqual(JSON.parse(await readFile(file, 'utf8')), explanation, 'the bytes as they came');
+    assert.deepEqual(
+      JSON.parse(await readFile(file, 'utf8')),
+      explanation,
+      'the file has the response unchanged',
+    );
     const nowhere = await fsched(
       ['model', 'explain', 'sort', '1', '--svg', join(folder, 'no', 'x')],
       answers,
@@ -77,7 +81,7 @@ describe('model', () => {
     assert.match(nowhere.stderr, /--svg: cannot write/);
   });
 
-  test('tells a task that was never benchmarked without a drawing', async () => {
+  test('explains a task that was never benchmarked, without a drawing', async () => {
     const why = 'the task was never benchmarked';
     const inop = { ...explanation, mode: 'INOP', ways: 1, needed: null, why, slowdown: [], quantiles: [] };
     const nothing = {

@@ -7,7 +7,7 @@ import { inOwnWords } from '../../../cli/own-words.ts';
 const ID = 'c0ffee00000000000000000000000001';
 const ROOT = join(import.meta.dirname, '../../..');
 
-test('what a node says of endpoints is said of commands', () => {
+test('REST endpoints in an error message are replaced with CLI commands', () => {
   for (const [said, shown] of [
     ['there is no run x; GET /runs lists them', 'there is no run x; "fsched runs" lists them'],
     [`it timed out; see /runs/${ID}`, `it timed out; see "fsched runs ${ID}"`],
@@ -22,7 +22,7 @@ test('what a node says of endpoints is said of commands', () => {
     assert.equal(inOwnWords(said), shown);
 });
 
-test('there are such words for every endpoint that a refusal names', () => {
+test('every endpoint that an error message mentions has a CLI equivalent', () => {
   const sources = globSync('node/{master,membership,rest,service}/**/*.ts', { cwd: ROOT });
   const said = sources.flatMap((name) =>
     [...readFileSync(join(ROOT, name), 'utf8').matchAll(/[^`'"]*(?:GET|see) \/[a-z/]+ ?(?:lists|tells)?/g)]

@@ -29,7 +29,7 @@ describe('a curve', () => {
     ]);
   });
 
-  test('is flat when the times are nearly the same, and nothing without points', () => {
+  test('is flat when the times are nearly equal, and empty without points', () => {
     const lines = drawCurve(
       [
         { ways: 1, seconds: 1.01 },
@@ -72,7 +72,7 @@ describe('progress', () => {
         seconds === null ? null : { seconds, cycles: null, i_refs: null, l1_misses: null, ll_misses: null },
     }) satisfies Run;
 
-  test('begins with the program by itself', () => {
+  test('starts with the unprofiled run', () => {
     assert.deepEqual(describeProgress([]), ['running the program once without profiling …']);
     assert.deepEqual(describeProgress([{ ...run, purpose: 'benchmark' }]), describeProgress([]));
   });
@@ -83,7 +83,7 @@ describe('progress', () => {
     assert.equal(lines.join('').split('●').length - 1, 2);
   });
 
-  test('forgets the points of a profiler that was given up', () => {
+  test('drops the points of an abandoned profiler', () => {
     const lines = describeProgress([
       measured(1, 2, 'wallclock'),
       measured(16, 1, 'wallclock'),
@@ -108,7 +108,7 @@ test('a profile shows its note and the spread of its samples', () => {
   assert.ok(lines.every((line) => displayWidth(line) <= 80));
 });
 
-test('the drawing has the band, the curve, the points, the choice and what is allowed', () => {
+test('the drawing shows the band, the curve, the points, the chosen ways and the allowed slowdown', () => {
   assert.deepEqual(drawExplanation(explanation), [
     '  2.00 x ┤░       │',
     '  1.89 x ┤░       │',
@@ -127,7 +127,7 @@ test('the drawing has the band, the curve, the points, the choice and what is al
   ]);
 });
 
-test('whatever is predicted fits 80 columns', () => {
+test('the drawing of any prediction fits 80 columns', () => {
   const curve = fc
     .array(fc.double({ min: 1, max: 1e7, noNaN: true }), { minLength: 1, maxLength: 200 })
     .map((values) => values.toSorted((a, b) => b - a));

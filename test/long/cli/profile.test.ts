@@ -21,7 +21,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
   });
   const profile = (...args: string[]) => bundle.run(['profile', ...args, '--llc-geometry', '16x128KiB']);
 
-  test('draws what a program needs, tells how it grows, and writes a picture', async () => {
+  test('plots the cache needs of a program, reports how they grow with its input, and writes a picture', async () => {
     const program = compile(PROGRAMS.sweep, folder);
     const svg = join(folder, 'sweep.svg');
     const { exitCode, stdout, stderr } = await profile(
@@ -44,7 +44,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.deepEqual([sizes.length, sizes[0].ways.length, sizes[0].processes], [1, 16, null]);
   });
 
-  test('needs no compiler: the package brings the tool along, which fits the valgrind that is there', async () => {
+  test('needs no compiler, because the package ships a tool that fits the installed valgrind', async () => {
     const place = join(folder, 'bin');
     const home = join(folder, 'home');
     await mkdir(place);
@@ -69,7 +69,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     }
   });
 
-  test('says what is wrong, by its exit code, too', async () => {
+  test('reports failures with a message and an exit code', async () => {
     const script = join(folder, 'bad.sh');
     await writeFile(script, 'echo no such size >&2; exit 3\n');
     for (const [args, code, said] of [

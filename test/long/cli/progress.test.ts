@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { drawProgress } from '../../../cli/output.ts';
 
-test('what takes long says so outside of a terminal too, each thing once', (t) => {
+test('without a terminal, a slow operation prints each distinct progress line once', (t) => {
   const said: string[] = [];
   const { isTTY } = process.stderr;
   process.stderr.isTTY = false;

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Redactor } from '../../../cli/support/redactor.ts';
 
-describe('what is taken out of a support bundle', () => {
-  test('what the files of secrets hold, however it is written down', async () => {
+describe('redaction of a support bundle', () => {
+  test('hides the contents of secret files in every encoding', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-redactor-'));
     try {
       const key = randomBytes(68);
@@ -29,7 +29,7 @@ describe('what is taken out of a support bundle', () => {
     }
   });
 
-  test('what looks like a secret, of whomever', () => {
+  test('hides any text that looks like a secret', () => {
     const redactor = new Redactor([]);
     for (const [text, left] of [
       ['with fsa_0123abcd and fsj_4567ef', 'with (hidden) and (hidden)'],
@@ -41,7 +41,7 @@ describe('what is taken out of a support bundle', () => {
       assert.equal(redactor.redact(text), left);
   });
 
-  test('nothing else: names of files, ids and addresses help', () => {
+  test('keeps file names, ids and addresses', () => {
     const text = '{"tokenFile": "/etc/fsched/token", "id": "12D3KooW", "mesh": "/ip4/10.0.0.1/tcp/8300"}';
     assert.equal(new Redactor(['']).redact(text), text);
   });

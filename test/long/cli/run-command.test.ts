@@ -8,7 +8,7 @@ import { bundle, folder, fsched, tasks } from './command-fixture.ts';
 import { cluster, result, run, task } from './fixtures.ts';
 import { type FakeAnswer, FakeNode } from './run-cli.ts';
 
-describe('Ctrl-C while a run is waited for', () => {
+describe('Ctrl-C while waiting for a run', () => {
   /** Interrupts the command once the node has received `request`. */
   async function interrupted(
     args: readonly string[],
@@ -28,7 +28,7 @@ describe('Ctrl-C while a run is waited for', () => {
   const asked = 'POST /controller/task/run';
   const waiting = { ...run, state: 'running', input_size: 1000, finished_at: null };
 
-  test('says which run goes on, and how to end it', async () => {
+  test('names the run that continues, and how to cancel it', async () => {
     const answers = {
       'GET /tasks': tasks,
       [asked]: 'silence',
@@ -39,7 +39,7 @@ describe('Ctrl-C while a run is waited for', () => {
     assert.match(stderr, /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/);
   });
 
-  test('does not guess between two, and does not wait for a node that is silent', async () => {
+  test('does not guess between two runs, and does not wait for an unresponsive node', async () => {
     const two = [waiting, { ...waiting, run_id: 'run124' }];
     for (const runs of [[200, { runs: two }], 'silence'] as const) {
       const answers = { 'GET /tasks': tasks, [asked]: 'silence', 'GET /runs': runs } as const;
@@ -73,7 +73,7 @@ describe('run', () => {
     assert.match(String(sent?.headers['idempotency-key']), /^[0-9a-f-]{36}$/);
   });
 
-  test('tells in a line why it got so many ways, and passes on what slowdown is allowed', async () => {
+  test('explains the number of ways, and sends --max-slowdown', async () => {
     const { stderr, seen } = await fsched(
       ['run', 'sort', '1000', '--max-slowdown', '1.2'],
       answering({ result, mode: 'BENCHMARKED' }),
@@ -90,7 +90,7 @@ describe('run', () => {
     }
   });
 
-  test('ends with 1 when the program failed and 7 at its time limit', async () => {
+  test('exits with 1 if the program failed, and with 7 if it timed out', async () => {
     for (const [state, expected] of [
       ['failed', 1],
       ['timed_out', 7],
@@ -103,7 +103,7 @@ describe('run', () => {
     }
   });
 
-  test('one that takes longer is followed, and told as if it had been waited for', async () => {
+  test('follows a slow run, and reports it like a synchronous one', async () => {
     let asked = 0;
     const { exitCode, stdout, stderr, seen } = await fsched(['run', 'sort', '1000', '--unmeasured'], {
       'GET /tasks': tasks,
@@ -133,7 +133,7 @@ describe('run', () => {
     assert.match(stderr, /fsched benchmark sort 9.* --unmeasured/);
   });
 
-  test('finds the task by id, beginning of an id or name', async () => {
+  test('finds the task by id, id prefix or name', async () => {
     for (const wanted of [task.task_id, task.task_id.slice(0, 6), 'sort']) {
       const { seen } = await fsched(['run', wanted, '1'], answering({ result, mode: 'ASSISTED' }));
       assert.equal(JSON.parse(seen.at(-1)?.body ?? '').task_id, task.task_id, wanted);

@@ -7,7 +7,7 @@ const at = (ms: number): string => new Date(Date.parse(run.created_at) + ms).toI
 const told = { prepared_at: at(300), ended_at: at(900) };
 const timed = { ...run, assigned_at: at(200), started_at: at(400), finished_at: at(1_000) };
 
-test('each phase of a run is drawn where it lies in its time', () => {
+test('each phase of a run is drawn at its position on the timeline', () => {
   assert.deepEqual(describePhases({ ...timed, result: { ...result, ...told } }), [
     'PHASE        TIME',
     `queued     200 ms  ${'█'.repeat(10)}`,
@@ -18,7 +18,7 @@ test('each phase of a run is drawn where it lies in its time', () => {
   ]);
 });
 
-test('of a run that waits, is not over or was lost, and of an older node, as much as is known', () => {
+test('a queued, unfinished or lost run, or one from an older node, shows only its known phases', () => {
   const none = { assigned_at: null, started_at: null, finished_at: null, result: null };
   const names = (changes: Partial<typeof run>) =>
     describePhases({ ...timed, result: null, ...changes })
@@ -37,7 +37,7 @@ test('of a run that waits, is not over or was lost, and of an older node, as muc
   assert.deepEqual(names({ ...none, assigned_at: run.created_at }), ['queued']);
 });
 
-test('the time of a first attempt that was beaten is no time in the queue', () => {
+test('the time of a superseded first attempt does not count as queue time', () => {
   const race = { run_id: 's1', node: 'beta', after_seconds: 0.15, expected_seconds: 0.04 };
   const drawn = (state: typeof run.state, beaten_node: string | null): string =>
     describePhases({ ...timed, race: { ...race, state, beaten_node } }).join('\n');

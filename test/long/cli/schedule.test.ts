@@ -19,7 +19,7 @@ async function fsched(args: readonly string[], answers: Readonly<Record<string, 
 const ADD = ['add', 'nightly-report', 'sort', '--cron', '30 2 * * *'];
 const PATH = '/schedules/nightly-report';
 
-test('a schedule is asked for as it was said, and its next time told', async () => {
+test('schedule add sends its options and prints the next due time', async () => {
   const asked = async (...args: string[]) => {
     const { seen, stdout, stderr } = await fsched([...ADD, ...args], { 'POST /schedules': [201, schedule] });
     assert.equal(stdout, 'schedule nightly-report is next due at 2025-02-01 01:30\n', stderr);
@@ -37,7 +37,7 @@ test('a schedule is asked for as it was said, and its next time told', async () 
   assert.deepEqual(await asked(...zone), { timezone: 'Europe/Berlin', overlap: 'skip', parameters: [1] });
 });
 
-test('what makes no sense is refused before a node is asked', async () => {
+test('invalid schedule options are refused before any request', async () => {
   for (const args of [
     ['add', 'a', 'sort'],
     [...ADD, '--missed', 'never'],
@@ -50,7 +50,7 @@ test('what makes no sense is refused before a node is asked', async () => {
   }
 });
 
-test('the list and one of them fit 80 columns, and say what is due and what was not run', async () => {
+test('schedule list and show report due and skipped runs, and the list fits 80 columns', async () => {
   const paused = { ...schedule, name: 'p'.repeat(64), paused: true, next_at: null, last_run: null };
   const answers: Readonly<Record<string, FakeAnswer>> = {
     'GET /schedules': [200, { schedules: [schedule, paused] }],
@@ -71,7 +71,7 @@ test('the list and one of them fit 80 columns, and say what is due and what was 
   assert.equal((await fsched(['show', 'none'], answers)).exitCode, 6);
 });
 
-test('one is paused, resumed and deleted by its name', async () => {
+test('a schedule is paused, resumed and deleted by name', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = {
     [`POST ${PATH}/pause`]: [200, schedule],
     [`DELETE ${PATH}`]: [200, schedule],

@@ -51,7 +51,7 @@ describe('--secret', () => {
     assert.deepEqual(JSON.parse(String(form.get('secrets'))), sent);
   });
 
-  test('is not uploaded again while there is no master, as a program without one is', async () => {
+  test('disables the retry of an upload while there is no master', async () => {
     const program = join(folder, 'again.py');
     await writeFile(program, 'x');
     let asked = 0;
@@ -81,7 +81,7 @@ describe('--secret', () => {
     assert.deepEqual([atob(secrets.A), atob(secrets.B)], ['typed', 'late']);
   });
 
-  test('that is wrong is told by its name, and never by what it holds', async () => {
+  test('reports mistakes by the name of the secret, and never prints its value', async () => {
     const large = join(folder, 'large');
     await writeFile(large, 'x'.repeat(64 * 1024 + 1));
     await using node = await FakeNode.start({ 'GET /tasks': TASKS });
@@ -106,7 +106,7 @@ describe('--secret', () => {
   });
 });
 
-test('task show and runs tell the names of secrets', async () => {
+test('task show and runs list the names of secrets', async () => {
   const path = `/tasks/${task.task_id}`;
   await using node = await FakeNode.start({
     'GET /tasks': TASKS,

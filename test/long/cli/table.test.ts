@@ -15,7 +15,7 @@ describe('display width', () => {
     assert.equal(displayWidth('ﾊﾝ'), 2);
   });
 
-  test('tells of any text what the library tells, loaded or not', () => {
+  test('matches the library for any text, whether or not the library is loaded', () => {
     const texts = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
     fc.assert(fc.property(texts, (text) => displayWidth(text) === stringWidth(text)));
     for (let code = 0; code < 0x3000; code++) {
@@ -42,7 +42,7 @@ describe('display width', () => {
     );
   });
 
-  test('shows what would move the cursor', () => {
+  test('makes control characters visible', () => {
     assert.equal(printable('a\u001b[31mb\r\u202e'), 'a�[31mb��');
   });
 });

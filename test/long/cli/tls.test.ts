@@ -7,7 +7,7 @@ import { Authority, type CertificateWishes, noCertificates } from '../../support
 import { health, model } from './fixtures.ts';
 import { Bundle, FakeNode } from './run-cli.ts';
 
-describe('the CLI by https', { skip: noCertificates }, () => {
+describe('the CLI over HTTPS', { skip: noCertificates }, () => {
   let bundle: Bundle;
   let authority: Authority;
   before(() => {
@@ -36,7 +36,7 @@ describe('the CLI by https', { skip: noCertificates }, () => {
     }
   }
 
-  test('believes whom --ca-file or FSCHED_CA_FILE vouches for', async () => {
+  test('trusts the authority in --ca-file or FSCHED_CA_FILE', async () => {
     const flag = await ask({}, ['--ca-file', authority.caFile]);
     assert.deepEqual([flag.exitCode, flag.stderr], [0, '']);
     assert.equal((await ask({}, [], { FSCHED_CA_FILE: authority.caFile })).exitCode, 0);
@@ -47,7 +47,7 @@ describe('the CLI by https', { skip: noCertificates }, () => {
     ['has expired', { days: -1 }, true, /has expired: renew it/],
     ['is for another name', { names: 'DNS:other.example' }, true, /host name 127\.0\.0\.1/],
   ] as const) {
-    test(`refuses a certificate that ${what}, in a sentence`, async () => {
+    test(`refuses a certificate that ${what}, and gives the reason`, async () => {
       const { exitCode, stdout, stderr } = await ask(wishes, trusting ? ['--ca-file', authority.caFile] : []);
       assert.equal(exitCode, 3);
       assert.equal(stdout, '');
@@ -55,7 +55,7 @@ describe('the CLI by https', { skip: noCertificates }, () => {
     });
   }
 
-  test('says when http and https were mistaken for each other', async () => {
+  test('suggests http:// if the server does not speak TLS', async () => {
     await using plain = await FakeNode.start({ 'GET /healthz': [200, health] });
     const { exitCode, stderr } = await bundle.run(['model', '--api', plain.url.replace('http', 'https')]);
     assert.equal(exitCode, 3);

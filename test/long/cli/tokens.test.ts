@@ -34,7 +34,7 @@ async function fsched(args: readonly string[], answers: Answers, environment = {
   return { ...ended, seen: node.seen };
 }
 
-describe('which token is shown', () => {
+describe('the token that the CLI sends', () => {
   const file = async (name: string, content: string) => {
     await writeFile(join(folder, name), content);
     return join(folder, name);
@@ -50,7 +50,7 @@ describe('which token is shown', () => {
     return seen[0]?.headers.authorization;
   }
 
-  test('that of the flag, of the environment, of a file, of the node on this machine: the first there is', async () => {
+  test('comes from the flag, the variable, the file in the environment or the local node, in that order', async () => {
     const environment: Record<string, string> = { FSCHED_DATA_DIR: await dataDir('of-the-node') };
     assert.equal(await shown([], environment), 'Bearer of-the-node');
     environment.FSCHED_API_TOKEN_FILE = await file('named', 'of-a-file\n');
@@ -80,7 +80,7 @@ describe('which token is shown', () => {
     assert.equal(await findToken(new URL(`http://127.0.0.1:${port}`), { file: null, environment }), null);
   });
 
-  test('none where there is none', async () => {
+  test('is absent if no source has one', async () => {
     assert.equal(await shown([], {}), undefined);
     assert.equal(
       await shown([], { FSCHED_DATA_DIR: join(folder, 'nowhere'), FSCHED_API_TOKEN: '' }),
@@ -90,7 +90,7 @@ describe('which token is shown', () => {
     assert.equal(await shown([], { FSCHED_DATA_DIR: join(folder, 'odd') }), undefined);
   });
 
-  test('what was named and is no token is said, and nobody asked', async () => {
+  test('is reported before any request if its configured source is invalid', async () => {
     for (const environment of [
       { FSCHED_API_TOKEN_FILE: join(folder, 'nowhere') },
       { FSCHED_API_TOKEN: 'two words' },
@@ -114,7 +114,7 @@ describe('which token is shown', () => {
     for (const { headers } of node.seen) assert.equal(headers.authorization, undefined);
   });
 
-  test('nor to another user who listens where the node did', {
+  test('is not sent to another user who listens on the port of the node', {
     skip: process.geteuid?.() !== 0,
   }, async () => {
     const data = await dataDir('of-the-node');
@@ -140,13 +140,13 @@ describe('which token is shown', () => {
     assert.doesNotMatch(heard, /of-the-node|authorization/i);
   });
 
-  test('nor where nobody listens: whoever comes to would be told it', async () => {
+  test('is not sent to a port without a listener, which any user could take', async () => {
     const api = new URL('http://127.0.0.1:1');
     const environment = { FSCHED_DATA_DIR: await dataDir('of-the-node') };
     assert.equal(await findToken(api, { file: null, environment }), null);
   });
 
-  test('a token that nobody may read is none', { skip: process.geteuid?.() === 0 }, async () => {
+  test('is absent if its file is unreadable', { skip: process.geteuid?.() === 0 }, async () => {
     const data = await dataDir('of-the-node');
     await chmod(join(data, 'api-token'), 0);
     assert.equal(await shown([], { FSCHED_DATA_DIR: data }), undefined);
@@ -156,7 +156,7 @@ describe('which token is shown', () => {
 describe('fsched token', () => {
   const MADE: Answers = { 'POST /tokens': [201, madeToken] };
 
-  test('prints the token alone, and all else elsewhere', async () => {
+  test('prints only the token on standard output, and the details on standard error', async () => {
     const { stdout, stderr, seen } = await fsched(['token', 'create', '--name', 'ci'], MADE);
     assert.equal(stdout, `${madeToken.token}\n`);
     assert.match(stderr, /token 3f1c9a52d0e84b6f .*API .*scope submit, .*until 2025-05-01/);
@@ -166,7 +166,7 @@ describe('fsched token', () => {
     assert.deepEqual(JSON.parse(json), madeToken);
   });
 
-  test('asks for what was said', async () => {
+  test('sends the given options', async () => {
     const asked = async (...args: string[]) => {
       const { seen, stderr } = await fsched(['token', 'create', ...args], MADE);
       assert.equal(seen.length, 1, stderr);
@@ -190,7 +190,7 @@ describe('fsched token', () => {
     });
   });
 
-  test('refuses what makes no sense before it asks', async () => {
+  test('refuses invalid options before it changes anything', async () => {
     for (const args of [
       ['create', '--uses', '3'],
       ['create', '--role', 'voter'],
@@ -210,7 +210,7 @@ describe('fsched token', () => {
     }
   });
 
-  test('lists, revokes and rotates by the beginning of an id', async () => {
+  test('lists tokens, and revokes and rotates them by id prefix', async () => {
     const answers: Answers = {
       'GET /tokens': [200, { tokens: [apiToken, joinToken] }],
       [`DELETE /tokens/${apiToken.id}`]: [200, { ...apiToken, state: 'revoked' }],
@@ -230,7 +230,7 @@ describe('fsched token', () => {
   });
 });
 
-test('fsched audit tells who did what, as far back as was asked', async () => {
+test('fsched audit lists callers and actions since the given time', async () => {
   const answers: Answers = { 'GET /audit': [200, audit] };
   const { stdout, seen } = await fsched(['audit', '--since', '24h', '--limit', '5'], answers);
   assert.match(stdout, /TIME +CALLER +NODE +ACTION +TARGET/);

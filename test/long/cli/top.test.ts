@@ -106,15 +106,15 @@ function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes:
   return { view, wishes };
 }
 
-describe('the picture', () => {
-  test('has the master, each way of each cache, who shares it, and the runs with their letters', () => {
+describe('the screen of fsched top', () => {
+  test('shows the master, the ways of each cache, the tenants, and the runs with their letters', () => {
     const { lines, marked } = draw();
     assert.match(lines[0] ?? '', /alpha is master \(term 3\) {3}1 of 2 nodes up {3}1 running/);
     assert.match(lines[1] ?? '', /beta is down/);
     const shown = lines.join('\n');
     assert.match(shown, /^alpha +master +1 +0.3 +\[RR··········AAAA\] 12\/16$/m);
     assert.match(shown, /^beta +down$/m);
-    assert.match(shown, /^beta .*\n^acme /m, 'who has most ways comes first');
+    assert.match(shown, /^beta .*\n^acme /m, 'the tenant with the most ways comes first');
     assert.match(lines[marked ?? 0] ?? '', /^A {2}run123 .* running .* alpha +4 min ago$/);
   });
 
@@ -133,7 +133,7 @@ describe('the picture', () => {
     assert.equal(type(['f', 'c']).view.doomed, null);
   });
 
-  test('fits every terminal, and the last line is at its end', () => {
+  test('fits every terminal size, with the key help on the last line', () => {
     for (const [width, height] of [
       [80, 24],
       [40, 10],
@@ -150,11 +150,11 @@ describe('the picture', () => {
         assert.match(lines.at(-1) ?? '', /^q quit/);
         if (width >= 80) for (const line of lines) assert.ok(displayWidth(line) <= width, line);
         if (screen === 'list' && height >= 24)
-          assert.match(lines[marked ?? 0] ?? '', /over29/, 'the cursor is seen');
+          assert.match(lines[marked ?? 0] ?? '', /over29/, 'the selected row is visible');
       }
   });
 
-  test('a filter wants all of its words, in whatever column', () => {
+  test('shows only runs that match every word of the filter, in any column', () => {
     assert.deepEqual(draw({ filter: 'MERGE alpha' }).ids, ['over7']);
     assert.deepEqual(draw({ filter: 'queued' }).ids, ['waits']);
     const { lines, ids, marked } = draw({ filter: 'nothing' });
@@ -171,7 +171,7 @@ describe('keys', () => {
     assert.equal(type(['k']).view.selected, 'run123');
   });
 
-  test('cancel a run only after a yes, and none that is over', () => {
+  test('cancel a run only after confirmation, and never a finished one', () => {
     const asked = type(['j', 'c']);
     assert.equal(asked.view.doomed, 'waits');
     assert.match(draw(asked.view).lines.at(-1) ?? '', /cancel run waits\? y or n/);
@@ -180,13 +180,13 @@ describe('keys', () => {
     assert.equal(type(['G', 'c']).view.doomed, null);
   });
 
-  test('type a filter, in which letters are letters', () => {
+  test('are entered as text while a filter is being typed', () => {
     const { view, wishes } = type(['/', 'q', 'c', 'x', 'backspace', 'return']);
     assert.deepEqual([view.filter, view.isTyping, wishes], ['qc', false, []]);
     assert.equal(type(['escape'], view).view.filter, '');
   });
 
-  test('lead to a run and to the help, and back', () => {
+  test('open and close the details of a run and the help', () => {
     const { view } = type(['j', 'return']);
     assert.deepEqual([view.screen, view.selected], ['run', 'waits']);
     assert.equal(type(['q'], view).view.screen, 'list');
@@ -211,7 +211,7 @@ describe('fsched top', () => {
     'GET /tenants': [503, { code: 'NO_MASTER', message: 'there is none' }],
   };
 
-  test('shows it once where nobody sits at a terminal', async () => {
+  test('prints one frame if there is no terminal', async () => {
     await using node = await FakeNode.start(answers);
     const { exitCode, stdout } = await bundle.run(['top', '--api', node.url]);
     assert.equal(exitCode, 0);
@@ -226,7 +226,7 @@ describe('fsched top', () => {
     ['Ctrl-C', '\u0003', 130],
     ['a signal', null, 143],
   ] as const)
-    test(`leaves the terminal as it was, ended by ${how}`, { skip: !hasTerminal }, async () => {
+    test(`restores the terminal when ended by ${how}`, { skip: !hasTerminal }, async () => {
       await using node = await FakeNode.start(answers);
       // The terminal's own shell prints its settings afterwards.
       const top = `'${process.execPath}' '${bundle.program}' top --api ${node.url}`;
@@ -237,7 +237,7 @@ describe('fsched top', () => {
       terminal.stdout.on('data', (bytes: Buffer) => {
         shown += bytes;
       });
-      await eventually('the first picture', () => shown.includes('q quit'));
+      await eventually('the first frame', () => shown.includes('q quit'));
       terminal.stdin.write('\r');
       await eventually('the run', () => shown.includes('prediction'));
       terminal.stdin.write('\u001b');
@@ -251,6 +251,9 @@ describe('fsched top', () => {
       const afterwards = shown.slice(shown.lastIndexOf('\u001b[?1049l'));
       assert.match(afterwards, new RegExp(`status=${status}\\b`));
       assert.match(afterwards, / icanon(.|\n)* echo /);
-      assert.ok(shown.lastIndexOf('\u001b[?25h') > shown.lastIndexOf('\u001b[?25l'), 'the cursor is back');
+      assert.ok(
+        shown.lastIndexOf('\u001b[?25h') > shown.lastIndexOf('\u001b[?25l'),
+        'the cursor is visible again',
+      );
     });
 });

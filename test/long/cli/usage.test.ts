@@ -22,7 +22,7 @@ describe('usage', () => {
     ['start', '--voters', '4'],
     ['submit', 'sort', '--wait', '30'],
   ]) {
-    test(`fsched ${args.join(' ')} ends with 2`, async () => {
+    test(`fsched ${args.join(' ')} exits with 2`, async () => {
       const { exitCode, stdout, stderr } = await bundle.run(args);
       assert.equal(exitCode, 2);
       assert.equal(stdout, '');
@@ -31,11 +31,11 @@ describe('usage', () => {
     });
   }
 
-  test('names what was probably meant', async () => {
+  test('suggests the nearest command for a typo', async () => {
     assert.match((await bundle.run(['statsu'])).stderr, /Did you mean .*status\?/);
   });
 
-  test('config check tells all that is wrong at once, and ends with 2', async () => {
+  test('config check reports all problems at once, and exits with 2', async () => {
     const file = join(folder, 'config.json');
     await writeFile(file, '{"voters": 4, "quueLimit": 7}');
     const { exitCode, stdout } = await bundle.run(['config', 'check', '--config', file]);
@@ -45,25 +45,25 @@ describe('usage', () => {
     assert.equal((await bundle.run(['config', 'check', '--config', file])).exitCode, 0);
   });
 
-  test('tells the version', async () => {
+  test('--version prints the version', async () => {
     assert.match((await bundle.run(['--version'])).stdout, /^\d+\.\d+\.\d+\n$/);
   });
 });
 
 describe('exit codes', () => {
-  test('3 and a sentence when no node answers', async () => {
+  test('3, with advice, if no node responds', async () => {
     const { exitCode, stderr } = await bundle.run(['status'], { FSCHED_API: 'http://127.0.0.1:1' });
     assert.equal(exitCode, 3);
     assert.match(stderr, /^fsched: cannot reach .* http:\/\/127\.0\.0\.1:1 .*"fsched start".*\n$/);
   });
 
-  test('3 when something else than a node answers', async () => {
+  test('3 if the server is not an fsched node', async () => {
     const { exitCode, stderr } = await fsched(['runs'], { 'GET /runs': [200, '<html>'] });
     assert.equal(exitCode, 3);
     assert.match(stderr, /not an fsched node/);
   });
 
-  test('waits as long as a node says that is asked too often, and only then', async () => {
+  test('a 429 is retried after Retry-After for a rate limit, but not for a full queue', async () => {
     await using server = await serving((_request, response) => {
       const limited = JSON.stringify({ message: 'too many requests', code: 'RATE_LIMITED' });
       if (server.asked === 1) response.writeHead(429, { 'retry-after': '0' }).end(limited);
@@ -99,7 +99,7 @@ describe('exit codes', () => {
     });
   }
 
-  test('7 when the answer takes too long', async () => {
+  test('7 if the response times out', async () => {
     const { exitCode, stderr } = await fsched(['model', '--timeout', '100ms'], {
       'GET /predictor/model': 'silence',
     });

@@ -34,7 +34,7 @@ const inTurn = (...answers: readonly FakeAnswer[]): FakeAnswer => {
 };
 const output: FakeAnswer = [200, 'written\n'];
 
-test('a run is followed through its states, also without a master for a while, to its end', async () => {
+test('watch follows a run to its end, even through a period without a master', async () => {
   const failed = { ...run, state: 'failed', result: { ...result, state: 'failed', exit_status: 3 } };
   await using node = await FakeNode.start({
     'GET /runs/run123': inTurn(
@@ -60,7 +60,7 @@ test('a run is followed through its states, also without a master for a while, t
   assert.match(said[3] ?? '', /run run123 failed: exit 3, 1.50 s, 4 ways/);
 });
 
-test('a run that may no longer be asked after ends it, whatever its program still writes', async () => {
+test('watch exits when its token is revoked, even if the output stream is still open', async () => {
   await using node = await FakeNode.start({
     'GET /runs/run123': inTurn(
       [200, waiting],
@@ -73,7 +73,7 @@ test('a run that may no longer be asked after ends it, whatever its program stil
   assert.match(stderr, /the token was revoked/);
 });
 
-test('one that never began says why, and --json tells all about it', async () => {
+test('watch reports why a run never started, and --json prints the whole run', async () => {
   const cancelled = {
     ...waiting,
     state: 'cancelled',

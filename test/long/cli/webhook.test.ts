@@ -24,7 +24,7 @@ async function fsched(args: readonly string[], answers: Readonly<Record<string, 
   return { ...ended, seen: node.seen };
 }
 
-test('a webhook is made with the secret of a file, which is not shown', async () => {
+test('webhook add sends the secret from a file, and does not print it', async () => {
   const file = join(folder, 'secret');
   await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n');
   const add = ['add', 'ci', webhook.url, '--function', 'sort', '--secret-file'];
@@ -41,7 +41,7 @@ test('a webhook is made with the secret of a file, which is not shown', async ()
   assert.match(missing.stderr, /--secret-file cannot be read/);
 });
 
-test('the list fits 80 columns, and says below what was not taken', async () => {
+test('the webhook list fits 80 columns, and reports failed deliveries below it', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'GET /webhooks': [200, { webhooks: [webhook] }] };
   for (const args of [[], ['list']]) {
     const { stdout } = await fsched(args, answers);
@@ -53,7 +53,7 @@ test('the list fits 80 columns, and says below what was not taken', async () => 
   assert.match((await fsched([], { 'GET /webhooks': [200, { webhooks: [] }] })).stdout, /^no webhooks: /);
 });
 
-test('one is deleted by its name', async () => {
+test('a webhook is deleted by name', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'DELETE /webhooks/ci': [200, webhook] };
   assert.equal((await fsched(['delete', 'ci'], answers)).stdout, 'webhook ci deleted\n');
   assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);

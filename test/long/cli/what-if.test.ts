@@ -33,7 +33,7 @@ async function whatIf(args: readonly string[], past: readonly Run[] = runs) {
   return await bundle.run(['what-if', ...args, '--api', node.url]);
 }
 
-test('what-if tells how long runs would have waited with a node more, and without one', async () => {
+test('what-if estimates the queue times with a node added or removed', async () => {
   const { stdout } = await whatIf(['--add-node', '16x2', '--json']);
   const { runs: count, recorded, replayed, otherwise } = JSON.parse(stdout);
   const waits = [recorded, replayed, otherwise].map((each) => each.mean_wait_seconds);
@@ -44,7 +44,7 @@ test('what-if tells how long runs would have waited with a node more, and withou
   assert.doesNotMatch((await whatIf([])).stdout, /SCENARIO/);
 });
 
-test('what-if refuses what makes no sense', async () => {
+test('what-if refuses invalid options and an empty history', async () => {
   for (const [args, exitCode] of [
     [['--add-node', '16'], 2],
     [['--policy', 'lottery'], 2],
@@ -55,7 +55,7 @@ test('what-if refuses what makes no sense', async () => {
   assert.match((await whatIf([], [])).stderr, /nothing to replay/);
 });
 
-test('what-if tells what another policy would have done, and to whom', async () => {
+test('what-if estimates the effect of another policy, overall and per tenant', async () => {
   const waits = async (policy: string, past = runs) => {
     const { replayed, otherwise } = JSON.parse((await whatIf(['--policy', policy, '--json'], past)).stdout);
     return [replayed.mean_wait_seconds, otherwise.mean_wait_seconds];

@@ -64,7 +64,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
   const shown = (slowdown: ReadonlyMap<number, number>): string =>
     [...slowdown].map(([ways, value]) => `${ways}:${value.toFixed(2)}`).join(' ');
 
-  test('an array that is swept in a cycle falls off a cliff where it fits', async (t) => {
+  test('a cyclic sweep of an array has a cliff at the size where the array fits', async (t) => {
     const slowdown = await curve(PROGRAMS.sweep, 700);
     t.diagnostic(shown(slowdown));
     // Slightly more than 700 KiB needs 6 ways of 128 KiB.
@@ -73,7 +73,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok(slowdown.size <= 8);
   });
 
-  test('a blocked matrix product falls off a cliff too', async (t) => {
+  test('a blocked matrix product has a cliff in its curve', async (t) => {
     const slowdown = await curve(PROGRAMS.matrix, 160);
     t.diagnostic(shown(slowdown));
     assert.ok((slowdown.get(1) ?? 0) > 1.2);
@@ -91,14 +91,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok(slowdown.size <= 10);
   });
 
-  test('arithmetic is flat: two executions', async (t) => {
+  test('a compute-bound program has a flat curve, which takes two executions', async (t) => {
     const slowdown = await curve(PROGRAMS.arithmetic, 300_000);
     t.diagnostic(shown(slowdown));
     assert.deepEqual([...slowdown.keys()], [1, 16]);
     assert.ok((slowdown.get(1) ?? 9) < 1.02);
   });
 
-  test('ways of any size and a non-inclusive L2 add up', async () => {
+  test('ways of any size and a non-inclusive L2 add up to the simulated capacity', async () => {
     const sweep = (inclusive: boolean) =>
       measure([compile(PROGRAMS.sweep, folder), '700'], 3, {
         wayBytes: 176 * 1024,
@@ -107,14 +107,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok((await sweep(true)).seconds > 2 * (await sweep(false)).seconds);
   });
 
-  test('the same numbers twice, and all of them', async () => {
+  test('two executions give the same, complete counts', async () => {
     const binary = compile(PROGRAMS.random, folder);
     const first = await measure([binary, '256'], 4);
     assert.deepEqual(await measure([binary, '256'], 4), first);
     assert.ok(first.counts && first.counts.iRefs > 0 && first.counts.l1Misses >= first.counts.llMisses);
   });
 
-  test('what a script starts, or becomes, is counted', async () => {
+  test('programs that a script forks or execs are counted', async () => {
     const binary = compile(PROGRAMS.arithmetic, folder);
     const alone = await measure([binary, '300000'], 2);
     const script = join(folder, 'script.sh');
@@ -125,7 +125,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     }
   });
 
-  test('a program that leaves no counts is told of', async () => {
+  test('a program that leaves no counts is reported', async () => {
     const instrument = profiler.instrument({ profiler: 'cachegrind', ways: 2, wayBytes: WAY_BYTES });
     const directory = join(folder, 'killed');
     execFileSync('mkdir', [directory]);

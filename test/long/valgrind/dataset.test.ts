@@ -65,12 +65,12 @@ describe('an execution', { skip: missing }, () => {
     await assert.rejects(measured(killed), /killed at input size 5 ended with SIGKILL/);
   });
 
-  test('a program prints one line, and is one process', async () => {
+  test('a program must print one line and be a single process', async () => {
     await assert.rejects(measured(await script('chatty', 'echo 1; echo 2')), /has to print one line/);
     await assert.rejects(measured(await script('many', '/bin/echo 1; true')), /has to be one process/);
   });
 
-  test('an interrupted one ends at once', async () => {
+  test('stops at once when it is interrupted', async () => {
     const abort = new AbortController();
     const slow = measured(await script('slow', 'while true; do :; done'), abort.signal);
     setTimeout(() => abort.abort(new Error('enough')), 300);
@@ -81,7 +81,7 @@ describe('an execution', { skip: missing }, () => {
 describe('all executions', () => {
   const options = () => ({ tool, jobs: 2, scratch: folder, signal });
 
-  test('those that are finished are not measured again', async () => {
+  test('skip those that have already finished', async () => {
     const cache = new MeasuredCache({ folder: join(folder, 'cache') }, { tools: NO_TOOLS });
     const program: Program = { name: 'known', file: '/nonexistent', interpreter: [], hash: '1' };
     const nothing = { hits: [], first: 0 };
@@ -107,7 +107,7 @@ describe('all executions', () => {
     assert.equal(await cache.read({ program: { ...program, hash: '2' }, inputSize: 7 }), null);
   });
 
-  test('the first that fails ends it', { skip: missing }, async () => {
+  test('stop at the first failure', { skip: missing }, async () => {
     const cache = new MeasuredCache({ folder: join(folder, 'cache') }, { tools: NO_TOOLS });
     const program = await script('broken', 'exit 1');
     const all = generate([{ program, inputSize: 7 }], options(), { cache, progress: () => {} });
@@ -117,7 +117,7 @@ describe('all executions', () => {
 
 describe('the committed numbers', { skip: await otherTools() }, () => {
   for (const name of ['hash_join', 'sha256_hash', 'quick_sort']) {
-    test(`come out again: ${name}`, async () => {
+    test(`are reproduced for ${name}`, async () => {
       const [csv, sidecar] = await Promise.all(
         ['csv', 'json'].map((extension) => readFile(join(DATA, `curves.${extension}`), 'utf8')),
       );

@@ -12,7 +12,7 @@ import { EMULATOR, whyNotEmulated } from '../../support/qemu.ts';
 const TOOL = join(import.meta.dirname, '../../../dist/onepass/onepass-arm64-linux');
 const KIB = 1024;
 
-test("valgrind's tool for arm64 counts what a program there misses", {
+test('the arm64 valgrind tool counts the misses of an arm64 program', {
   skip: whyNotEmulated(TOOL, 'run cli/bin/get-valgrind.sh, and npm run build'),
 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-onepass-arm64-'));

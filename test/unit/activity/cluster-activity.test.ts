@@ -158,7 +158,7 @@ test('instances are the processes that nodes report, and the records of older me
   assert.equal(codeOf(await activity.stopInstance('p1', null)), 'ok');
 });
 
-test('in an upgraded cluster, the records of a silent member are not shown as processes', async () => {
+test('in an upgraded cluster, the records of an unresponsive member are not shown as processes', async () => {
   const { c, record, activity } = setUp();
   record('block', c.id);
   c.kind = 'down';

@@ -103,7 +103,7 @@ describe('the bundle cache', () => {
     await stalled;
   });
 
-  test('tells faults of the archive from faults of the node, and keeps nothing of either', async (t) => {
+  test('distinguishes faults of the archive from faults of the node, and caches nothing after either', async (t) => {
     const { start, directory } = setUp(t);
     let shortage: string | null = null;
     await using cache = await start({ shortage: () => shortage });

@@ -37,7 +37,7 @@ async function examined(
 const withoutTools = (changes: Partial<NodeConfig> = {}) => examined(changes, '/nowhere', NONE);
 
 describe('the doctor', () => {
-  test('tells of each thing once, and leaves nothing behind', async () => {
+  test('reports on each component, and leaves no temporary files', async () => {
     const before = (await readdir(tmpdir())).filter((name) => name.startsWith('fsched-doctor-'));
     const find = await examined();
     for (const what of ['launcher', 'node', 'flock', 'cgroups', 'user', 'sandbox', 'valgrind', 'resctrl'])
@@ -46,7 +46,7 @@ describe('the doctor', () => {
     assert.deepEqual(after, before);
   });
 
-  test('names what is missing, what follows and what to do', async () => {
+  test('names each missing tool, the consequence and the remedy', async () => {
     const find = await examined({}, '/nowhere', NONE);
     for (const [what, advice] of [
       ['launcher', /more slowly: there is no C compiler/],
@@ -60,7 +60,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('tells whether other machines reach the node, and whether programs start where they will lie', async () => {
+  test('checks that other machines can reach the node, and that the work directory allows execution', async () => {
     const alone = await examined();
     assert.deepEqual([alone('reach').state, alone('programs').state], ['missing', 'ok']);
     assert.match(alone('reach').message, /--listen/);
@@ -78,7 +78,7 @@ describe('the doctor', () => {
     );
   });
 
-  test('tells of the room on the disk beside what a node keeps for its log', async () => {
+  test('compares the free disk space with the reserve for the log', async () => {
     const roomy = await withoutTools({ diskReserve: { share: 0, bytes: 1 } });
     assert.equal(roomy('disk').state, 'ok');
     const full = await withoutTools({ diskReserve: { share: 0, bytes: 2 ** 60 } });
@@ -86,7 +86,7 @@ describe('the doctor', () => {
     assert.match(full('disk').message, /^too little space.*: \d+ MiB free, .*reserves/);
   });
 
-  test('calls failed what keeps a node from starting', async () => {
+  test('reports problems that prevent a start as failed', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
     try {
@@ -111,7 +111,7 @@ describe('the doctor', () => {
     assert.match(user.message, /without a sandbox and (can read its token and keys|have full control)/);
   });
 
-  test('looks at the data directory', async () => {
+  test('checks the path and permissions of the data directory', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     try {
       assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
@@ -151,7 +151,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('finds files of secrets that are not there, too short, or open to others', async () => {
+  test('finds secret files that are missing, too short, or readable by others', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     const file = join(directory, 'secret');
     try {
@@ -162,7 +162,7 @@ describe('the doctor', () => {
         assert.equal(
           (await withoutTools({ dataDir: directory }))(what).state,
           'ok',
-          'the node makes its own',
+          'the node creates the file itself',
         );
         const missing = (await withoutTools({ [key]: join(directory, 'nothing') }))(what);
         assert.equal(missing.state, 'failed');
@@ -193,7 +193,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('finds REST that others can read, and what a configuration opens', async () => {
+  test('warns of unencrypted REST and of insecure settings', async () => {
     const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
     assert.equal(beyond('REST over HTTPS').state, 'missing');
     assert.match(beyond('REST over HTTPS').message, /--tls-cert/);

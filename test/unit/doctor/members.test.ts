@@ -13,8 +13,8 @@ const viewOf = (name: string, more: Partial<Inspection> = {}): Inspection => ({
 });
 const ahead = (name: string, aheadMs: number): MemberAnswer => ({ view: viewOf(name), aheadMs });
 
-describe('what members tell the doctor', () => {
-  test('the clock is compared with the one in the middle', () => {
+describe('the checks that the doctor makes against other members', () => {
+  test('the clock is compared with the median member', () => {
     assert.equal(judgeClock([]).state, 'ok');
     assert.match(judgeClock([]).message, /--join/);
     const fine = judgeClock([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
@@ -25,7 +25,7 @@ describe('what members tell the doctor', () => {
     assert.match(judgeClock([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
   });
 
-  test('a member that has lost the node, and dials it in vain, is named', () => {
+  test('a member that cannot connect back to the node is named', () => {
     const peer = (connected: boolean) => ({
       view: viewOf('other', {
         peers: [
@@ -42,7 +42,7 @@ describe('what members tell the doctor', () => {
       }),
       aheadMs: 0,
     });
-    assert.equal(judgeWayBack(viewOf('here'), []), null, 'nobody was asked');
+    assert.equal(judgeWayBack(viewOf('here'), []), null, 'no member was queried');
     assert.equal(judgeWayBack(viewOf('here'), [peer(true)])?.state, 'ok');
     const cutOff = judgeWayBack(viewOf('here'), [peer(true), peer(false)]);
     assert.equal(cutOff?.state, 'missing');
@@ -50,7 +50,7 @@ describe('what members tell the doctor', () => {
   });
 });
 
-test('who listens on a port is found, and where a process listens', async () => {
+test('the process that listens on a port is found, and so are the ports of a process', async () => {
   for (const host of ['127.0.0.1', '::1']) {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, host, resolve));

@@ -35,7 +35,7 @@ test('doctor reports the limits of the running node', async () => {
   assert.match((await checkLimits(defaultsOf({}, readHost()), idle)).message, /SCHED_IDLE/);
 });
 
-test('a control group may hold helpers of the node, but no other processes', async () => {
+test('a cgroup may contain helpers of the node, but no other processes', async () => {
   using group = scratch();
   using helper = spawn('sleep', ['600'], { stdio: 'ignore' });
   const write = (name: string, text: string) => writeFileSync(join(group.path, `cgroup.${name}`), text);

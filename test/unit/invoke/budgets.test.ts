@@ -50,7 +50,7 @@ const record = (id: string, state: Instance['state'], processes?: number): Insta
 });
 const FREE = { concurrency: 1, isLimited: false, isReserved: false };
 
-test('only active blocks take calls under a limit, and one process does without a reservation', () => {
+test('only active blocks take calls under a limit, and a single process needs no reservation', () => {
   const records = [record('a', 'idle'), record('b', 'releasing', 2), record('c', 'draining', 8)];
   const rules = [FREE, { ...FREE, isReserved: true }, { ...FREE, isLimited: true }];
   assert.deepEqual(

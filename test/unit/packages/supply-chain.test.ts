@@ -28,20 +28,20 @@ const manifest: {
   readonly optionalDependencies: Readonly<Record<string, string>>;
 } = readJson('package.json');
 
-describe('scripts of packages', () => {
-  test('a package that brings one is on the list, with a yes or a no that somebody decided', () => {
+describe('install scripts of packages', () => {
+  test('every package with an install script is explicitly allowed or denied', () => {
     const scripted = locked.filter(([, entry]) => entry.hasInstallScript).map(([name]) => name);
     assert.deepEqual([...new Set(scripted)].sort(), Object.keys(manifest.allowScripts).sort());
   });
 
-  test('every package is pinned by what its content is', () => {
+  test('every package is pinned by an integrity hash', () => {
     assert.deepEqual(
       locked.filter(([, entry]) => entry.integrity === undefined).map(([name]) => name),
       [],
     );
   });
 
-  test('an install runs those of the list only, whatever npm does by itself', () => {
+  test('an installation runs only the allowed scripts, regardless of the defaults of npm', () => {
     const clone = join(folder, 'clone');
     const tools = join(folder, 'tools');
     for (const each of [clone, tools]) mkdirSync(each);
@@ -79,7 +79,7 @@ describe('scripts of packages', () => {
 
 const hasSbom = spawnSync('npm', ['sbom', '--help']).status === 0;
 
-test('the bill of materials tells all that is shipped, and nothing else', {
+test('the bill of materials lists exactly the shipped packages', {
   skip: hasSbom ? false : 'this npm has no sbom',
 }, () => {
   const file = join(folder, 'sbom.json');

@@ -80,7 +80,7 @@ resources: {Resources: {Table: {Type: AWS::DynamoDB::Table, Properties: {TableNa
     );
 });
 
-test('a variable without a value is a question, never an empty string', () => {
+test('a variable without a value is asked for, and never becomes an empty string', () => {
   for (const [written, key] of [
     ['${env:MISSING}', 'env:MISSING'],
     ['${env:EMPTY}', 'env:EMPTY'],

@@ -87,7 +87,7 @@ function setUp(level = 4) {
   return { stateStore, apply, service, deploy, live, proposed, disposed, race };
 }
 
-test('one entry commits versions, aliases, schedules and routes, and the next removes what left', async () => {
+test('one entry commits versions, aliases, schedules and routes, and the next removes those that were dropped', async () => {
   const { stateStore, deploy, live, proposed } = setUp();
   assert.equal(await deploy('1'), 'ok');
   assert.deepEqual(
@@ -160,7 +160,7 @@ test('an unchanged function that is replaced meanwhile stops the entry', async (
   assert.equal(await deploy('1'), 'CONFLICT');
 });
 
-test('a project takes over nothing of others, and refers only to its own functions', async () => {
+test('a project cannot take over objects that it does not own, and refers only to its own functions', async () => {
   const { apply, deploy, service } = setUp();
   await deploy('1', { http: null, schedules: [] });
   assert.equal(await deploy('1', { name: 'copy' }), 'CONFLICT');

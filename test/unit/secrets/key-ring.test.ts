@@ -15,7 +15,7 @@ before(async () => {
 });
 after(() => rm(folder, { recursive: true }));
 
-test('keys are on disk when they are kept, in their order, for nobody else to read', async () => {
+test('keys are persisted in order, in a file that only the owner can read', async () => {
   const file = join(folder, 'order');
   const ring = await KeyRing.open(file);
   assert.deepEqual(ring.ids(), []);
@@ -28,7 +28,7 @@ test('keys are on disk when they are kept, in their order, for nobody else to re
   assert.equal((await stat(file)).mode & 0o777, 0o600);
 });
 
-test('old keys are forgotten when nothing is sealed under them; one that is yet to be used never is', async () => {
+test('old keys are dropped once nothing is sealed under them, but a future key never is', async () => {
   const file = join(folder, 'old');
   const ring = await KeyRing.open(file);
   for (const n of [1, 2, 3, 4]) await ring.keep(key(n));
@@ -52,7 +52,7 @@ test('a key that could not be written is not held', async () => {
   assert.equal(ring.key(id(1)), null);
 });
 
-test('a damaged file, or one of a newer format, is refused without a word of what it holds', async () => {
+test('a damaged key file, or one in a newer format, is refused without revealing its contents', async () => {
   const file = join(folder, 'damaged');
   const hex = '5e'.repeat(32);
   for (const text of [

@@ -14,7 +14,7 @@ const withBox = (secret: SealedSecret, change: (box: Buffer) => void): SealedSec
   return { ...secret, sealed: { keyId: keyIdOf(KEY), box: box.toString('base64') } };
 };
 
-test('what was sealed is opened for whom it was sealed, and is in no two boxes the same', () => {
+test('a sealed secret opens for its owner, and sealing it again gives a different ciphertext', () => {
   for (const value of [SECRET.value, new Uint8Array(), new Uint8Array(65536).fill(255)]) {
     const sealed = seal(KEY, 'task t1', { ...SECRET, value });
     assert.deepEqual(open(KEY, 'task t1', sealed), { ...SECRET, value });
@@ -22,7 +22,7 @@ test('what was sealed is opened for whom it was sealed, and is in no two boxes t
   }
 });
 
-test('whoever may write the log can not move it to a task, a run, a name or a key of their own', () => {
+test('a sealed secret does not open under another task, run, name or key', () => {
   const sealed = seal(KEY, 'task t1', SECRET);
   assert.equal(open(KEY, 'task t2', sealed), null);
   assert.equal(open(KEY, 'run t1', sealed), null);
@@ -34,7 +34,7 @@ test('whoever may write the log can not move it to a task, a run, a name or a ke
   assert.equal(open(OTHER, 'task t1', sealed), null);
 });
 
-test('a changed, cut or empty box is not opened', () => {
+test('a modified, truncated or empty ciphertext does not open', () => {
   const sealed = seal(KEY, 'task t1', SECRET);
   const { length } = Buffer.from(boxOf(sealed), 'base64');
   for (let at = 0; at < length; at += 1) {

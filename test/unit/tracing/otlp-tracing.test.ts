@@ -20,7 +20,7 @@ function tracingTo(endpoint: string, warnings: string[] = []): OtlpTracing {
   return new OtlpTracing({ endpoint, resource }, { clock: systemClock, random: systemRandom, logger });
 }
 
-test('what is over is told with the places that it was given before, also of the time before this process', async () => {
+test('finished spans are exported with their preassigned ids, even if they predate this process', async () => {
   await using collector = await TraceCollector.start();
   const tracing = tracingTo(`${collector.url}/`);
   const run = tracing.ofRun({ id: RUN });
@@ -36,7 +36,7 @@ test('what is over is told with the places that it was given before, also of the
   assert.deepEqual([whole.spanId, whole.parentSpanId, whole.error], ['0000000000000001', '', 'it failed']);
 });
 
-test('a run goes on with the trace of its client, and with its word whether it is told', () => {
+test('a run continues the trace of its client, and inherits its sampling decision', () => {
   const tracing = tracingTo('http://127.0.0.1:9');
   const unsampled = CLIENT.replace(/01$/, '00');
   assert.equal(tracing.ofRun({ id: RUN, traceparent: CLIENT }), `${CLIENT.slice(0, 36)}0000000000000001-01`);
@@ -44,7 +44,7 @@ test('a run goes on with the trace of its client, and with its word whether it i
   assert.equal(tracing.ofRun({ id: 'by another name' }), null);
 });
 
-test('of traces that begin here a share is told, the same at all nodes', () => {
+test('new traces are sampled by ratio, with the same decision on every node', () => {
   process.env.OTEL_TRACES_SAMPLER = 'parentbased_traceidratio';
   process.env.OTEL_TRACES_SAMPLER_ARG = '0.25';
   after(() => {
@@ -60,7 +60,7 @@ test('of traces that begin here a share is told, the same at all nodes', () => {
   assert.equal(isSampled(tracing.within(CLIENT)), true);
 });
 
-test('a collector that takes nothing is told of once, and keeps nobody from stopping', async () => {
+test('a failing collector causes one warning, and does not block shutdown', async () => {
   await using collector = await TraceCollector.start();
   collector.status = 400;
   const warnings: string[] = [];
@@ -71,7 +71,7 @@ test('a collector that takes nothing is told of once, and keeps nobody from stop
   assert.deepEqual(warnings, ['trace export failed']);
 });
 
-test('a step is told whether it comes to something, fails or throws, and done as well where nobody asks', async () => {
+test('a step is traced whether it succeeds, fails or throws, and still runs without a trace', async () => {
   const told: Pick<Span, 'name' | 'error'>[] = [];
   const tracing = {
     within: () => CLIENT,
@@ -95,7 +95,7 @@ test('a step is told whether it comes to something, fails or throws, and done as
   ]);
 });
 
-test('the log tells as much as it is told to, in all its parts, and to which trace a run belongs', () => {
+test('a log level change applies to all child loggers, and lines about a run carry its trace id', () => {
   const lines: [string, object][] = [];
   const write = (fields: object, message: string) => void lines.push([message, fields]);
   const sink = { error: write, warn: write, info: write, debug: write, child: () => sink };
