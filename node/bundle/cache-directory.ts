@@ -17,7 +17,7 @@ export interface CachedBundle {
   bytes: number;
   usedAtMs: number;
   entries: readonly string[];
-  /** The keys of the entries that stay for as long as this one. */
+  /** The keys of the entries that must stay cached as long as this one does. */
   readonly parts: string[];
   readonly outlivesBoot: boolean;
 }

@@ -178,7 +178,7 @@ export class BundleCache implements Bundles, EntryCache {
     const lease = await this.obtain(recipe, this.#stopping.signal);
     if (!lease.ok) return lease;
     const part = this.#slots.get(recipe.key) as Slot;
-    // The user may have failed meanwhile, because of another part.
+    // The dependent entry may have failed meanwhile, because of another part.
     if (this.#slots.get(user.key) === user) user.parts.push(part.key);
     else lease.value.release();
     const discard = (): void => {

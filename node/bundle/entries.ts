@@ -64,7 +64,7 @@ class Tree {
   }
 
   *add(member: Member): Generator<ArchiveEntry> {
-    // Directories may be repeated, but not without end.
+    // Directory entries may repeat, so they need a limit too.
     if (++this.#members > 2 * this.#limits.maxMembers) throw this.#tooMany();
     const { kind } = member;
     const path = normalized(member.name);

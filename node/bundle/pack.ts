@@ -52,7 +52,7 @@ export function ignoreRules(root: string): (path: string, isDirectory: boolean) 
       const match = rules?.test(names.slice(depth).join('/') + (isDirectory ? '/' : ''));
       if (match?.ignored) return true;
       if (!match?.unignored) continue;
-      // The outer files must learn of it, or they would still exclude the content of the directory.
+      // Record this for the outer ignore files, which would otherwise still exclude the directory's content.
       for (let outer = 0; isDirectory && outer < depth; outer++) {
         const literal = names
           .slice(outer)

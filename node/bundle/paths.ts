@@ -5,7 +5,7 @@ import { MAX_PATH_LENGTH, quoted } from './member.ts';
 
 const plainPath = new RegExp(PLAIN_PATH, 'u');
 const MAX_NAME_BYTES = 255;
-/** The limit of Linux; see path_resolution(7). */
+/** Linux's limit on symbolic links in one path; see path_resolution(7). */
 const MAX_LINKS = 40;
 /** Bounds the time spent on one link. */
 const MAX_STEPS = 512;

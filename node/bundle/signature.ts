@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { ArchiveError, type ArchiveFormat } from './member.ts';
 
 const USTAR_OFFSET = 257;
-/** In hexadecimal. */
+/** Signatures of unsupported formats, in hexadecimal. */
 const UNSUPPORTED = {
   xz: 'fd377a585a00',
   bzip2: '425a68',

@@ -51,14 +51,14 @@ export interface CacheJob {
   readonly signal: AbortSignal;
   /** Records the size of the entry so far, and makes room. Throws if there is none. */
   reserve(bytes: number): Promise<void>;
-  /** Obtains another entry, which then stays for as long as this one. */
+  /** Obtains another entry, which then stays cached as long as this one does. */
   use(recipe: CacheRecipe): Promise<Outcome<CachePart, BundleFailure>>;
 }
 
 export interface CachePart {
   readonly directory: string;
   readonly bytes: number;
-  /** Removes it as soon as nothing uses it. */
+  /** Removes the entry as soon as nothing uses it. */
   discard(): void;
 }
 

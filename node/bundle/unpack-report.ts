@@ -1,4 +1,4 @@
-/** What an unpacking thread tells the daemon. */
+/** The messages that an unpacking thread sends to the daemon. */
 import { parentPort } from 'node:worker_threads';
 import { archiveFaultOf } from './member.ts';
 
@@ -7,7 +7,7 @@ export type UnpackReport = { readonly bytes: number; readonly isDone: boolean } 
 const REPORT_BYTES = 4 * 1024 ** 2;
 const report = (message: UnpackReport): void => parentPort?.postMessage(message);
 
-/** The body of such a thread. `unpack` calls its argument with each increase in disk usage. */
+/** The main function of an unpacking thread. `unpack` calls its argument with each increase in disk usage. */
 export async function reportUnpacking(
   unpack: (onUsage: (bytes: number) => void) => Promise<void>,
 ): Promise<void> {

@@ -27,7 +27,7 @@ export interface PackProgress {
 
 export interface TarOptions {
   readonly gzipLevel: number;
-  /** Is asked about a directory before its content. */
+  /** Called for a directory before it is called for the directory's content. */
   readonly excludes?: (path: string, isDirectory: boolean) => boolean;
   readonly onProgress?: ((done: PackProgress, total: PackProgress) => void) | undefined;
 }

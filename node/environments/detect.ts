@@ -16,11 +16,11 @@ export interface DependencyQuery {
 export interface DetectedDependencies {
   /** A SHA-256 hash of the declaration, its lock files and its local packages. */
   readonly manifest: string;
-  /** The file that declares them. */
+  /** The file that declares the dependencies. */
   readonly source: string;
-  /** The interpreter versions that it allows, as a PEP 440 specifier. */
+  /** The interpreter versions that the declaration allows, as a PEP 440 specifier. */
   readonly versions?: string | undefined;
-  /** They name each file that is not used, and each package that is added. */
+  /** Warnings about each file that is not used and each package that is added. */
   readonly warnings: readonly string[];
   /** Nodes below feature level 4 would install something else. */
   readonly needsNewNodes: boolean;

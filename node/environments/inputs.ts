@@ -61,7 +61,7 @@ export class BuildInputs {
   readonly warnings = new Set<string>();
   /** These stop a deployment, but not the build of a stored version for another platform. */
   readonly refusals: string[] = [];
-  /** Set for what nodes below feature level 4 would ignore. */
+  /** Set if the declaration uses something that nodes below feature level 4 would ignore. */
   needsNewNodes = false;
   readonly #texts = new Map<string, string>();
   #remainingBytes = MAX_TEXT_BYTES;
@@ -76,7 +76,7 @@ export class BuildInputs {
     return (await this.files.read(path, 1)) !== null;
   }
 
-  /** Those of `names` that are files in `directory`. */
+  /** Returns the names that exist as files in `directory`. */
   async existing(directory: string, names: readonly string[]): Promise<string[]> {
     const found = await Promise.all(names.map((name) => this.has(join(directory, name))));
     return names.filter((_, index) => found[index]);

@@ -45,7 +45,7 @@ export class Workspace {
   readonly settings: InstallerSettings;
   /** The writable counterpart of the directory that holds the declaration. Installers run in it. */
   readonly project: string;
-  /** Its content becomes the environment. */
+  /** The directory whose content becomes the environment. */
   readonly environment: string;
   /** The writable counterpart of the bundle. */
   readonly sources: string;

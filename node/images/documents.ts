@@ -17,7 +17,7 @@ export const MANIFEST_TYPES = [
 ];
 const LAYER_TYPE =
   /^application\/vnd\.(?:oci\.image\.layer\.(?:nondistributable\.)?v1|docker\.image\.rootfs\.diff)\.tar(?:[+.](?:gzip|zstd))?$/;
-/** A variant travels in the log and with each run. */
+/** A variant is stored in the log and sent with each run, so its size is limited. */
 const MAX_VARIANT_BYTES = 64 * 1024;
 const MAX_MANIFESTS = 32;
 
@@ -80,7 +80,7 @@ export async function readVerified(source: ContentSource, kind: 'manifests' | 'b
 }
 
 export interface FoundVariants {
-  /** For Linux on the wanted architectures. */
+  /** The variants for Linux on the wanted architectures. */
   readonly variants: readonly ImageVariant[];
   /** The other platforms of the image, such as linux/s390x. */
   readonly others: readonly string[];

@@ -2,8 +2,8 @@ import { printable } from '../../protocols/schema/text.ts';
 import { ArchiveError } from '../bundle/member.ts';
 
 /**
- * INVALID: no node can use the image. CORRUPT: bytes do not match their digest. UNREACHABLE: a repeated request may
- * succeed. DENIED: the registry wants other credentials. REFUSED: any other answer that a repetition would not change.
+ * INVALID: no node can use the image. CORRUPT: bytes do not match their digest. UNREACHABLE: a retry may succeed.
+ * DENIED: the registry needs other credentials. REFUSED: any other response that a retry would not change.
  */
 export type ImageErrorCode = 'INVALID' | 'CORRUPT' | 'UNREACHABLE' | 'DENIED' | 'REFUSED';
 

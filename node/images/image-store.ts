@@ -49,7 +49,7 @@ export interface ImageStoreDependencies extends RegistryClientDependencies {
 }
 
 export interface Pull {
-  /** From `ownerOfImage`. */
+  /** The value of `ownerOfImage`. */
   readonly owner: string;
   readonly source: Image['source'];
   readonly variant: ImageVariant;
@@ -60,7 +60,7 @@ export interface Pull {
 
 export interface ResolvedImage extends FoundVariants {
   readonly sha256: string;
-  /** What `sha256` is the digest of. Null for an archive. */
+  /** The manifest whose digest is `sha256`. Null for an archive. */
   readonly manifest: Buffer | null;
 }
 
@@ -78,7 +78,7 @@ export class ImageStore {
     this.#maxBytes = Math.min(MAX_IMAGE_BYTES, options.cacheBytes);
   }
 
-  /** Always asks the registry, which thereby checks the credentials. */
+  /** Always contacts the registry, which also verifies the credentials. */
   resolve(
     { tag, sha256, ...source }: ImageReference,
     credentials: RegistryCredentials | null,

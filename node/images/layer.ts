@@ -96,7 +96,7 @@ function readStored({ path, layer }: LayerRequest, from = 0, to = layer.size): R
   return createReadStream(path, { start: offset + from, end: offset + Math.min(size, to) - 1 });
 }
 
-/** By the first bytes, as Docker decides it: media types are often wrong. */
+/** Detects the compression from the first bytes, as Docker does, because media types are often wrong. */
 async function decompressorOf(request: LayerRequest): Promise<typeof readGzip | null> {
   const magic = (await buffer(readStored(request, 0, 4))).toString('hex');
   if (magic.startsWith('1f8b')) return readGzip;
@@ -141,7 +141,7 @@ async function writeContent(path: string, member: Member, onUsage: (bytes: numbe
     }
     onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
     fchmodSync(file, member.isExecutable ? 0o755 : 0o644);
-    // Python compares it with the time in the compiled file.
+    // Keep the mtime, because Python compares it with the one in the compiled file.
     const mtime = member.mtime.getTime() >= 0 ? member.mtime : new Date(0);
     futimesSync(file, mtime, mtime);
   } finally {

@@ -19,9 +19,9 @@ export interface RegistryRequest {
 
 export interface RegistryResponse {
   readonly status: number;
-  /** After the redirects. */
+  /** The final URL, after redirects. */
   readonly url: URL;
-  /** The caller reads or destroys it. */
+  /** The caller must read or destroy this message. */
   readonly message: IncomingMessage;
 }
 
@@ -43,7 +43,7 @@ export async function get(request: RegistryRequest, network: RegistryNetwork): P
   throw new ImageError('REFUSED', `${request.url.host} redirects more than ${MAX_REDIRECTS} times`);
 }
 
-/** An address that a server has named. */
+/** Resolves a URL that a server has supplied. */
 export function nextUrl(from: URL, location: string): URL {
   const url = URL.parse(location, from.href);
   if (url !== null && (url.protocol === 'https:' || url.protocol === from.protocol)) return url;

@@ -21,7 +21,7 @@ export type LayerEntry =
 export interface Directory {
   readonly kind: 'directory';
   readonly children: Map<string, TreeNode>;
-  /** The last layer that named it, or something in it. */
+  /** The last layer that contained this directory or an entry in it. */
   layer: number;
   /** The last layer that removed what lower layers had put in it. */
   clearedBy?: number;
@@ -47,14 +47,14 @@ export class ImageTree {
     for (const entry of entries) this.#apply(entry);
   }
 
-  /** Makes the directory exist, through any links. */
+  /** Creates the directory if it is missing, following links. */
   makeDirectory(path: string): void {
     this.#walk(partsOf(path), true);
   }
 
   /**
    * Makes `path` a directory or a file that is reached without any link. The launcher mounts there with the daemon's
-   * rights, so the image must have no say in where the path leads.
+   * privileges, so the image must not control where the path leads.
    */
   makeMountPoint(path: string, kind: 'directory' | 'file'): void {
     const parts = partsOf(path);
@@ -103,7 +103,7 @@ export class ImageTree {
     throw new ArchiveError(`the hard link ${quoted(path)} -> ${quoted(target)} names no file of the image`);
   }
 
-  /** A whiteout removes only what lower layers have added, wherever it stands in its own layer. */
+  /** A whiteout removes only what lower layers have added, regardless of its position in its own layer. */
   #hide(parent: Directory, name: string): void {
     const node = parent.children.get(name);
     if (node?.layer !== this.#layer) parent.children.delete(name);

@@ -11,11 +11,11 @@ import type { FunctionFiles } from './function-files.ts';
 
 export interface CatalogDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'tasks'>;
-  /** False while the node replays its log, when a missing task may be yet to come. */
+  /** False while the node replays its log, when a missing task may not have been applied yet. */
   readonly isCurrent: () => boolean;
   readonly create: (owner: { readonly tenant: string; readonly name: string }) => FunctionFiles;
   readonly onConfirm: (files: FunctionFiles) => void;
-  /** Its versions have changed, or it is deleted. */
+  /** Called when a function's versions change or it is deleted. */
   readonly onChange: (files: FunctionFiles) => void;
 }
 
@@ -65,7 +65,7 @@ export class Catalog {
     this.confirm();
   }
 
-  /** Must be called when the tables have been replaced. */
+  /** Must be called when a snapshot has replaced the state. */
   doubt(): void {
     for (const files of this.#confirmed.values()) this.#unconfirmed.add(files);
     this.#confirmed.clear();

@@ -1,4 +1,4 @@
-/** The directory of one function: its logs, its statistics, and a file that says whose they are. */
+/** The directory of one function: its logs, its statistics, and a file that identifies their owner. */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import Type from 'typebox';
@@ -32,7 +32,7 @@ export class FunctionFiles {
   readonly stats: Series;
   /** The function's versions when they were last seen. Unlike names, task ids are never reused. */
   taskIds: readonly string[] = [];
-  /** Its function no longer exists. */
+  /** Whether the function has been deleted. */
   isDeleted = false;
   readonly #directory: string;
   #saved = '';
@@ -74,7 +74,7 @@ export class FunctionFiles {
     this.#saved = text;
   }
 
-  /** After a failed write, for example because someone deleted the directory. */
+  /** Makes the next save rewrite the owner file. Call it after a failed write, since the directory may be gone. */
   forgetSaved(): void {
     this.#saved = '';
   }

@@ -28,7 +28,7 @@ import { type LogRetention, Writer } from './writer.ts';
 
 export interface HistoryDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'tasks' | 'versionsOf' | 'onApplied' | 'onReplaced'>;
-  /** Whether the tables have caught up with the cluster since the node started. */
+  /** Whether the local state has caught up with the cluster since the node started. */
   readonly isCurrent: () => boolean;
   readonly hasRoom: () => boolean;
   readonly exporter: Pick<OtlpLogs, 'addEntry' | 'addStats' | 'dropped'> | null;
@@ -37,7 +37,7 @@ export interface HistoryDependencies {
   readonly logger: Logger;
 }
 
-/** A read answers with what it has after this time, which leaves a margin to the timeout of the asking node. */
+/** A read returns partial results after this time, which is safely below the requesting node's timeout. */
 const READ_MS = { logs: 750, stats: 5_000 };
 
 export class FunctionHistory implements CallHistory {
@@ -75,7 +75,7 @@ export class FunctionHistory implements CallHistory {
     return { ...this.#writer.dropped, export: this.#deps.exporter?.dropped ?? 0 };
   }
 
-  /** Files that cannot be read never keep the node from starting. */
+  /** Unreadable files never prevent the node from starting. */
   async start(): Promise<void> {
     const { stateStore, clock, logger } = this.#deps;
     for (const name of await readdir(this.#directory).catch(() => [])) {

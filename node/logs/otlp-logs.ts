@@ -66,7 +66,7 @@ export class OtlpLogs implements AsyncDisposable {
   addEntry(owner: Owner, { atMs, version, requestId, stream, text }: Omit<LogEntry, 'sequence'>): void {
     this.#add(owner, version, atMs, {
       body: text,
-      // The stream of ordinary output does not tell its severity.
+      // Ordinary output has no known severity.
       ...(stream === 'error' && { severityNumber: SeverityNumber.ERROR, severityText: 'ERROR' }),
       attributes: {
         ...(stream !== 'error' && { 'log.iostream': stream }),

@@ -1,4 +1,4 @@
-/** One node's answer to a query for logs. */
+/** Runs a log query against this node's files. */
 import { isValid } from '../../protocols/schema/check.ts';
 import {
   LogEntry,
@@ -27,7 +27,7 @@ function decode(at: Position, [version, requestId, stream, text]: unknown[]): Lo
 
 const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
 
-/** @param position a sequence that no stored entry exceeds, and every later one does */
+/** @param position a sequence number that no stored entry exceeds and every later entry will */
 export async function readLogs(
   series: Series,
   selection: LogSelection,

@@ -6,7 +6,7 @@ import { appendFile, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 
 export interface Position {
-  /** Rises on each node, across restarts too. */
+  /** Increases on each node, also across restarts. */
   readonly sequence: number;
   readonly atMs: number;
 }
@@ -49,7 +49,7 @@ export class Series {
   /** Records up to this time may have been deleted; 0 if none were. */
   deletedUntilMs = 0;
   diskBytes = 0;
-  /** Counts characters. */
+  /** The size of the queue, approximated in characters. */
   queuedBytes = 0;
   readonly #directory: string;
   readonly #suffix: string;
@@ -147,7 +147,7 @@ export class Series {
     let text = '';
     let count = 0;
     for (const line of this.#queue) {
-      // Times never fall within a segment, so that its first and last bound them all.
+      // Timestamps never decrease within a segment, so its first and last ones bound all others.
       if (count > 0 && (segment.bytes + text.length >= limits.bytes || line.atMs < last.atMs)) break;
       text += line.text;
       last = line;

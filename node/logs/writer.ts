@@ -25,13 +25,13 @@ export interface WriterDependencies {
 const DELAY_MS = 200;
 const RETRY_MS = 2_000;
 const MAX_SEGMENT_BYTES = 1024 ** 2;
-/** A series may always queue `assured`, so that the floods of others do not silence it. */
+/** A series may always queue `assured` bytes, so that floods from other functions cannot silence it. */
 export const QUEUE_BYTES = { assured: 16 * 1024, series: 4 * 1024 ** 2, node: 32 * 1024 ** 2 };
 
 export class Writer {
   /** Records lost since the start, by cause. */
   readonly dropped = { overload: 0, disk: 0 };
-  /** The last one that was given out. */
+  /** The last sequence number that was assigned. */
   sequence = 0;
   readonly #retention: LogRetention;
   readonly #deps: WriterDependencies;
@@ -61,7 +61,7 @@ export class Writer {
     this.touch(files);
   }
 
-  /** Brings the directory up to date soon. */
+  /** Schedules a write of the function's directory. */
   touch(files: FunctionFiles): void {
     this.#dirty.add(files);
     if (this.#timer !== null || this.#isStopped) return;

@@ -82,7 +82,7 @@ export interface VersionRule {
 
 /** A runtime with an interpreter, of which a node may have several versions. */
 export interface Language extends HandlerRuntime {
-  /** Its name in messages. */
+  /** The language's name in messages. */
   readonly title: string;
   /** How an operator adds a version, given as its leading release numbers. */
   installAdvice(version: string): string;
@@ -106,6 +106,6 @@ export interface Language extends HandlerRuntime {
   probe(path: string, places: SearchPlaces): Promise<Installation | null>;
   /** Replaces the first word of a plain program's command. Interpreter options may follow. */
   scriptCommand(installed: Installation, code: Code): SandboxCommand;
-  /** Take the place of interpreter options for a web server, whose command starts the interpreter itself. */
+  /** Variables that replace interpreter options for a web server, whose command starts the interpreter itself. */
   serverVariables?(memoryBytes: number | null): Readonly<Record<string, string>>;
 }

@@ -145,7 +145,7 @@ async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: s
 }
 
 function checkScripts(inputs: BuildInputs, source: string, scripts: Table): void {
-  // Without the patches, other code would be installed than the author runs.
+  // Without the patches, the installed code would differ from the author's.
   if (LIFECYCLE.some((name) => String(scripts[name]).includes('patch-package')))
     throw new DependencyError(
       `${source} uses patch-package, which builds do not support: use "pnpm patch", or deploy the function with its node_modules`,

@@ -52,7 +52,7 @@ async function addMember(
   for (const [name, file] of packages) requireBase(inputs, project, path, name, file);
 }
 
-/** These are resolved but not installed, so one that is not in the bundle is left out. */
+/** Development packages are resolved but not installed, so one that is missing from the bundle is left out. */
 async function addDevelopmentPackages(inputs: BuildInputs, directory: string, json: Table): Promise<void> {
   const development = tableAt(json, 'devDependencies');
   for (const [name, spec] of Object.entries(development)) {

@@ -64,7 +64,7 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
         const hasDevelopment = (json: Table) => Object.keys(tableAt(json, 'devDependencies')).length > 0;
         if (!(error instanceof CommandFailure) || !Object.values(declaration.packages).some(hasDevelopment))
           throw error;
-        // They may be private, and the nodes need no access to what they do not install.
+        // Development dependencies may be private, and nodes need no access to packages that they do not install.
         rewrite(({ devDependencies, ...json }) => json);
         workspace.runInstaller(RESOLVE);
         warn('the devDependencies could not be resolved and were left out, which can change other versions');

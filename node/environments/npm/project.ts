@@ -38,7 +38,7 @@ export async function readWorkspace(inputs: BuildInputs, directory: string) {
   return patterns.length === 0 ? null : { source: join(directory, 'package.json'), patterns, pnpm: null };
 }
 
-/** The package.json nearest to `entry` that has dependencies decides. Without one, the nearest of all does. */
+/** Uses the package.json nearest to `entry` that has dependencies, or else simply the nearest one. */
 export async function findProject(inputs: BuildInputs, entry: string): Promise<NodeProject> {
   const ancestors = ancestorsOf(entry);
   let nearest: string | undefined;

@@ -25,7 +25,7 @@ export async function readTsconfigBases(inputs: BuildInputs, file: string) {
     }
     for (const reference of references) {
       inputs.count(path);
-      // Some write the path to a package instead of its name.
+      // Some projects give the path to a package instead of its name.
       const name = packageNameOf(reference.replace(/^[./]*node_modules\//, ''));
       const base =
         name === undefined && (await firstOf(inputs, configFilesAt(join(dirname(path), reference))));

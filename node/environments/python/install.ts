@@ -28,7 +28,7 @@ export class PythonInstaller implements Installer {
   readonly #requirements: Requirements;
   readonly #usesUv: boolean;
   readonly #target: string;
-  /** Holds the generated input files, apart from the author's, which uv would read as well. */
+  /** The directory for generated input files. It is separate from the author's files, which uv would also read. */
   readonly #directory: string;
 
   constructor(declaration: PythonDeclaration, workspace: Workspace, target: string) {

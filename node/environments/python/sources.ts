@@ -51,7 +51,7 @@ export function workspacePatterns(pyproject: Table): string[] {
 
 /**
  * The sources that apply to the project in `directory`, by normalized name, with paths relative to it. Members of the
- * workspace become paths, also where the author has not listed them.
+ * workspace become paths, even if the author has not listed them.
  */
 export function sourcesFor(
   directory: string,

@@ -1,4 +1,4 @@
-/** Makes sure that no lock or configuration file of a Python function is ignored in silence. */
+/** Ensures that no lock or configuration file of a Python function is silently ignored. */
 import { basename, dirname, join } from 'node:path';
 import { ancestorsOf, type BuildInputs } from '../inputs.ts';
 import { PYPROJECT_LOCKS, type PythonProject } from './project.ts';

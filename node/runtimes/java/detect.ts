@@ -9,7 +9,7 @@ const IDENTIFIER = String.raw`[\p{L}_$][\p{L}\p{N}_$]*`;
 const HANDLER = new RegExp(String.raw`^(${IDENTIFIER}(?:\.${IDENTIFIER})*)(?:::${IDENTIFIER})?$`, 'u');
 const MAX_HANDLER_LENGTH = 255;
 
-/** Null: `wanted` does not name a Java handler. Whether a jar has the class shows when the deploy loads it. */
+/** Returns null if `wanted` is not a Java handler. Whether a jar has the class is checked when the deploy loads it. */
 export function findJavaHandler({ paths }: BundleFiles, wanted: string): Outcome<Handler | null, string> {
   const hasMethod = wanted.includes('::');
   const className = wanted.length > MAX_HANDLER_LENGTH ? undefined : HANDLER.exec(wanted)?.[1];

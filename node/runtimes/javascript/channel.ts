@@ -23,7 +23,7 @@ export class Channel {
   hasEnded = false;
   readonly #calls: number;
   readonly #responses: number;
-  /** By call, until its result. */
+  /** The open streams by call id. An entry is removed with the call's result. */
   readonly #streams = new Map<string, OnSignal>();
   /** The streams that wait for an acknowledgement. */
   readonly #blocked = new Set<string>();

@@ -18,7 +18,7 @@ export interface ResponseStream extends Writable {
 /** Where the bytes of a response go. */
 export interface Outlet {
   begin(contentType: string): void;
-  /** Calls `done` when it takes more. */
+  /** Calls `done` when it can accept more bytes. */
   write(bytes: Buffer, done: (error?: Error) => void): void;
   /** Returns the value of the call. */
   end(): unknown;
@@ -117,7 +117,7 @@ export function createResponseStream(
 ): { readonly stream: ResponseStream; readonly value: Promise<unknown> } {
   const { Writable } = process.getBuiltinModule('node:stream');
   let contentType: string | null = 'application/octet-stream';
-  /** Returns the bytes that go before the first. */
+  /** Returns the bytes that must precede the first chunk. */
   const begin = (): Buffer[] => {
     if (contentType === null) return [];
     const prelude: Buffer[] = [];

@@ -62,7 +62,7 @@ function withoutRuntimeFrames(text: string): string {
     .join('\n');
 }
 
-/** As for AWS's client, an object with the fields of an error is one. */
+/** Like AWS's client, this treats any object with an error's fields as an error. */
 const isError = (value: unknown): value is Error =>
   value instanceof Error ||
   ['name', 'message', 'stack'].every((key) => typeof Object(value)[key] === 'string');

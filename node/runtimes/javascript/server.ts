@@ -15,8 +15,8 @@ interface ActiveCall {
 }
 
 /**
- * Whether the running callback belongs to the call whose context it has. That of a socket or an interval has the context
- * of the call that created it, also while it works for another.
+ * Whether the running callback really belongs to the call in its async context. A socket's or an interval's callback
+ * keeps the context of the call that created it, even while it works for another.
  */
 function isOneShotTimer(): boolean {
   const { hasRef, _onImmediate, _onTimeout, _repeat } = Object(executionAsyncResource());
@@ -74,7 +74,7 @@ export class Server {
     this.#advance();
   }
 
-  /** Starts the calls that have arrived, or exits if the last one is over. */
+  /** Starts the calls that have arrived, or exits if the last one has finished. */
   #advance(): void {
     const loaded = this.#loaded;
     if (loaded === null || this.#isExiting) return;

@@ -24,7 +24,7 @@ async function findNearest(files: BundleFiles, entry: string, name: string): Pro
   return null;
 }
 
-/** It selects the minor version only, because Lambda and distributions choose the patch release themselves. */
+/** A pin selects only the minor version, because Lambda and distributions choose the patch release themselves. */
 function readPin({ source, text }: Found): Rules {
   const request = /^[ \t]*([^#\s]\S*)/m.exec(text)?.[1];
   if (request === undefined || /^(?:system|any|default|3)$/.test(request)) return succeed([]);

@@ -1,4 +1,6 @@
-/** The types of the client. After a change of the API, write them anew with FSCHED_REWRITE=1 and read the difference. */
+/**
+ * Checks the generated client types. After an API change, regenerate them with FSCHED_REWRITE=1 and review the diff.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

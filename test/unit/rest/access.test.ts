@@ -88,7 +88,7 @@ test('behind a reverse proxy a token is needed, whoever the proxy runs as, and p
   const ask = async (headers: Record<string, string>) =>
     (await rest.call('GET', '/tasks', undefined, headers)).status;
   const token = rest.backend.addToken('given', 'read');
-  // The proxy ends TLS, and may pass on the Host that it was asked for or write its own.
+  // The proxy terminates TLS, and may either pass on the original Host header or set its own.
   for (const host of ['fsched.example.org', `127.0.0.1:${rest.port}`]) {
     const headers = { host, origin: 'https://fsched.example.org' };
     assert.equal(await ask(headers), 401, host);

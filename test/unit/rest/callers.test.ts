@@ -1,4 +1,4 @@
-/** Who gets in: tokens, members, trusted users, and who tries to look like one of them. */
+/** Authentication by token, as a member and as a trusted local user, and attempts to impersonate them. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { request } from 'node:http';
@@ -25,7 +25,7 @@ const ROUTES = Object.entries(SCOPE_OF).flatMap(([route, needed]) => {
 });
 const SUBMIT = { function_name: 'f' };
 
-/** Nothing that changes anything has reached the node. */
+/** Asserts that no change has reached the backend. */
 function assertUntouched({ backend }: Rest): void {
   assert.deepEqual(
     [backend.submissions, backend.runRequests, backend.uploads, backend.selected],
@@ -45,7 +45,7 @@ describe('tokens', () => {
       assert.match(String(reply.json.message), /Authorization: Bearer TOKEN.*fsched token create/);
     }
     assert.deepEqual((await rest.call('GET', '/healthz')).json, { status: 'ok' });
-    // Nor is it told what there is.
+    // An anonymous caller cannot learn which routes exist either.
     assert.equal((await rest.call('GET', '/nope')).status, 401);
     assert.equal((await rest.call('PUT', '/tasks')).status, 401);
     assertUntouched(rest);
@@ -121,10 +121,10 @@ describe('users of this machine', () => {
     const users = (own: number, asDaemon: boolean) => [...trustedUsers(own, asDaemon)];
     assert.deepEqual(users(1000, false), [0, 1000]);
     assert.deepEqual(users(0, false), [0]);
-    // Programs run as the daemon's user: it tells nobody apart.
+    // If programs run as the daemon's user, that uid proves nothing.
     assert.deepEqual(users(1000, true), [0]);
     assert.deepEqual(users(0, true), []);
-    // As this user all are shown whom the kernel can't tell the daemon of.
+    // The kernel reports this uid for every unmapped user.
     assert.deepEqual(users(65_534, false), [0]);
   });
 
@@ -248,7 +248,7 @@ describe('users of this machine', () => {
 });
 
 describe('over the mesh', () => {
-  /** A master, and a member that passes on whatever it is asked. */
+  /** Starts a master, and a member that forwards every request to it. */
   async function pair(from: string, atFollower: Scope = 'admin') {
     const master = await strangers();
     const follower = await startRest();
@@ -292,10 +292,10 @@ describe('over the mesh', () => {
     await using nodes = await pair('node-a');
     const { follower, master, sent } = nodes;
     const token = follower.backend.addToken('of-a-person', 'admin');
-    // The follower has not heard yet that it was revoked.
+    // The follower has not applied the revocation yet.
     master.backend.authenticator.set('of-a-person', fail('REVOKED'));
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, token)).status, 401);
-    // Nor does the caller become the member by hiding it on the way.
+    // The caller must not gain the member's identity by having its token stripped as a hop-by-hop header.
     for (const connection of ['authorization', 'close, Authorization'])
       assert.equal(
         (await follower.call('DELETE', '/cluster/workers/x', undefined, { ...token, connection })).status,

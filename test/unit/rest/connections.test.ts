@@ -1,4 +1,4 @@
-/** Who takes all connections, or all that can be asked over one. */
+/** Limits on open connections and on pipelined requests. */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import type { Server } from 'node:http';
@@ -12,7 +12,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, sendRaw, startRest, until } from './harness.ts';
 
-/** A connection as far as it is counted. */
+/** A fake socket with only what the connection limiter uses. */
 class Arrival extends EventEmitter {
   static #ports = 1024;
   readonly remoteAddress: string;

@@ -1,4 +1,4 @@
-/** The files of the dashboard, as `npm test` has built them. */
+/** Tests the dashboard's files as `npm test` has built them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nobodyTrusted, startRest } from './harness.ts';

@@ -1,4 +1,4 @@
-/** `GET /events`: who follows what happens, from where on, and when that ends. */
+/** `GET /events`: where a stream starts, how it resumes and when it ends. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
@@ -9,12 +9,12 @@ import { spec } from '../state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobody, nobodyTrusted, type Rest, startRest, until } from './harness.ts';
 
-/** Runs wait from then on; each is an event. */
+/** Queues runs, each of which produces an event. */
 const queue = ({ log }: FakeBackend, ...ids: readonly string[]): void => {
   for (const id of ids) log.apply({ type: 'run-create', spec: spec(id), assignment: null });
 };
 
-/** As `EventSource` understands it. */
+/** Parses the stream as `EventSource` does. */
 class Follower {
   text = '';
   ended = false;
@@ -70,7 +70,7 @@ describe('who follows events', () => {
     });
     first.response.destroy();
     queue(backend, 'r3', 'r4');
-    // As a browser does, which asks for the same address again.
+    // A browser reconnects to the same URL, so the header must override the query.
     const again = await Follower.of(rest, '?after=2', { 'last-event-id': first.lastId });
     assert.deepEqual(await again.hears(2), ['r3', 'r4']);
     const other = await Follower.of(rest, '?after=3&run=r4');
@@ -177,7 +177,7 @@ test('a node that was removed tells what it has heard, says why no more comes, a
   const [, last, end] = follower.events;
   assert.equal(last?.run_id, 'r2');
   assert.deepEqual(end, { type: 'events-ended', id: last?.id, at: null, reason: backend.removed });
-  // Browsers come back all the same, but not at once.
+  // Browsers reconnect anyway, so the stream asks for a long delay.
   assert.match(follower.text, /retry: 60000\nid: \d+\ndata: .*events-ended/);
   const again = await Follower.of(rest);
   await until(() => again.ended, 'the end of another');

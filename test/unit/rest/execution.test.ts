@@ -29,7 +29,7 @@ test('a run answers with the fields of the seed, ours, and the mode', async () =
       execution_time: { secs: 2, nanos: 15_000_001 },
       warm: null,
       prepared_at: '2025-01-31T12:00:00.008Z',
-      // Not after the end of the run, though its node says that it took longer.
+      // Capped at the run's finish time, although its node reported a longer duration.
       ended_at: '2025-01-31T12:00:00.040Z',
       usage: {
         user_ns: 2_000_000_000,

@@ -119,7 +119,7 @@ test('this node stops being master in the middle: the next one is asked with the
     old.backend.authorityNow = { kind: 'self' };
     old.backend.onSubmit = async ({ idempotencyKey }) => {
       keys.push(idempotencyKey);
-      // It is told a moment after the proposal was refused.
+      // The node learns of its successor shortly after the proposal was refused.
       setTimeout(() => {
         old.backend.authorityNow = other(next, 'next');
       }, 5);
@@ -147,7 +147,7 @@ test('a master that was deposed meanwhile: the request goes to its successor', a
   follower.backend.authorityNow = other(next, 'next');
   const reply = await pending;
   assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
-  // Also when it is deposed while the run goes on.
+  // The same applies if it is deposed while the run is in progress.
   follower.backend.authorityNow = other(deposed, 'deposed');
   deposed.backend.authorityNow = { kind: 'self' };
   deposed.backend.onRun = async () => {
@@ -259,7 +259,7 @@ test('the wait for the next master begins when the master is lost, however long 
 });
 
 test('who waits for the next master asks it as soon as it is known', async () => {
-  // Nobody would wait for another try.
+  // With these delays, a retry by timer would never happen within the test.
   await using follower = await startRest({ masterRetryMs: 3_600_000, masterWaitMs: 3_600_000 });
   await using deposed = await startRest();
   await using silent = await startRest();

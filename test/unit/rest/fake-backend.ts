@@ -1,4 +1,4 @@
-/** A daemon that does nothing, for tests of the REST room: tables in memory, outcomes set by the test. */
+/** A fake backend for the REST tests, with in-memory state and outcomes that each test sets. */
 
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
@@ -66,7 +66,7 @@ import {
   SECRET_TOKEN,
 } from './fixtures.ts';
 
-/** What became of an upload's content. */
+/** Records what the backend received of an upload. */
 export interface ReceivedUpload {
   readonly fileName: string;
   bytes: number;
@@ -124,7 +124,7 @@ export class FakeBackend implements RestBackend {
   readonly stateStore = { tasks: [aTask('t1', NOW), aTask('t2', NOW + 5)], runs: new Map<string, RunView>() };
   lastFilter: RunFilter | null = null;
   uploadAnswer: ((upload: Upload) => Promise<Answer<Task>>) | null = null;
-  /** Called with each run request; by default a finished run. */
+  /** Called with each run request. By default it returns a finished run. */
   onRun: (
     request: RunRequest,
     signal: AbortSignal,
@@ -147,7 +147,7 @@ export class FakeBackend implements RestBackend {
     this.stateStore.runs.set('q1', { run: queuedRun('q1'), stdout: null, stderr: null });
   }
 
-  /** Its answer to `leads`. */
+  /** Produces the result of `leads`. */
   leadsNow: () => Promise<boolean> = async () => true;
   leads(): Promise<boolean> {
     return this.leadsNow();
@@ -188,7 +188,7 @@ export class FakeBackend implements RestBackend {
     };
   }
 
-  /** Apply commands to them, and there are events. */
+  /** Applying commands to this state produces events. */
   readonly log = stateWithTask();
   invoker = new FakeInvoker();
   events: EventFeed = new EventLog({ keptEvents: 4 }, this.log);
@@ -227,13 +227,13 @@ export class FakeBackend implements RestBackend {
   }
 
   readonly authenticator = new Map<string, Outcome<Principal, BearerFault>>();
-  /** What members may, this node among them. */
+  /** The scope of each member, including this node. */
   readonly scopes = new Map<string, Scope>([
     ['node-a', 'admin'],
     ['node-b', 'submit'],
   ]);
 
-  /** A token that holds, with this scope. */
+  /** Adds a valid token with this scope. */
   addToken(token: string, scope: Scope): { readonly authorization: string } {
     const principal = {
       scope,
@@ -333,7 +333,7 @@ export class FakeBackend implements RestBackend {
     return this.stateStore.runs.get(id)?.run ?? null;
   }
 
-  /** Of this tenant are the bearers of all tokens. */
+  /** The tenant that all tokens are restricted to, if any. */
   bound: string | null = null;
   readonly put = new Map<string, Pick<Tenant, 'weight' | 'limits'>>();
   tenants: RestBackend['tenants'] = () => [...this.put].map(([name, wanted]) => viewOf(name, wanted));

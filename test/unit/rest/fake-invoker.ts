@@ -23,7 +23,7 @@ export class FakeInvoker implements DirectInvocations {
   recordRejection: DirectInvocations['recordRejection'] = (task, failure) => {
     for (const listener of this.listeners) listener({ task, answer: fail(failure), latencyMs: 0 });
   };
-  /** Of a cluster without members. */
+  /** The activity of a cluster without members. */
   activity: DirectInvocations['activity'] = new ClusterActivity({
     stateStore: new StateStore(),
     clock: { nowMs: () => 0 },

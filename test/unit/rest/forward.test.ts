@@ -54,7 +54,7 @@ test('the streams to the master are closed after each answer', async () => {
   await until(() => authority.streams.length === 2 && authority.streams.every((stream) => stream.destroyed));
 });
 
-/** A form with 50 MiB in chunks, as a client sends it that doesn't know the length. */
+/** Sends a large form with chunked encoding, like a client that does not know the length. */
 function sendLargeForm(port: number, total: number) {
   const boundary = 'xxBOUNDARYxx';
   const chunk = Buffer.alloc(64 * 1024, 'abcdefg');
@@ -89,7 +89,7 @@ function sendLargeForm(port: number, total: number) {
   return { state, answer };
 }
 
-/** Resolves when a counter has stopped growing: back-pressure holds. */
+/** Resolves when a counter has stopped growing, which shows back-pressure. */
 async function settles(count: () => number): Promise<number> {
   let last = -1;
   for (let same = 0; same < 200; ) {
@@ -129,7 +129,7 @@ test('50 MiB up through a follower: streamed with back-pressure, never held', as
   };
   const { state, answer } = sendLargeForm(follower.port, total);
   const held = await settles(() => state.sent);
-  // Socket buffers of the kernel (both ways) and of the streams, but not the file.
+  // The kernel and the streams buffer some data, but not the whole file.
   assert.ok(held < 16 * MiB, `${held} bytes were taken though nobody read them`);
   open();
   assert.equal(await answer, '{"task_id":"big"}');

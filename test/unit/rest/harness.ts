@@ -18,7 +18,7 @@ export interface Reply {
   readonly status: number;
   readonly headers: IncomingMessage['headers'];
   readonly text: string;
-  // The tests look into answers of any shape; assert on what matters.
+  // The parsed body. It is untyped, because the tests inspect responses of any shape.
   readonly json: Record<string, unknown>;
 }
 
@@ -36,14 +36,14 @@ export interface Rest extends AsyncDisposable {
   form(form: FormData, path?: string): Promise<Reply>;
 }
 
-/** As on a node whose programs run as others: who runs the tests is trusted. */
+/** Trusts the user who runs the tests, like a node whose programs run as other users. */
 export const localUser = (
   callers = new LocalCallers(
     { trusted: () => trustedUsers(process.geteuid?.() ?? -1, false) },
     { owners: new SocketOwners() },
   ),
 ) => callers.trusted.bind(callers);
-/** Nobody on this machine is trusted: who shows no token is a stranger. */
+/** Trusts no local user, so every request without a token is anonymous. */
 export const nobodyTrusted = async (): Promise<null> => null;
 
 export async function startRest(
@@ -58,7 +58,7 @@ export async function startRest(
   const { port } = await server.start();
   const send = (method: string, path: string, body: string | undefined, headers: Record<string, string>) =>
     new Promise<Reply>((resolve, reject) => {
-      // Not fetch: it won't let a test choose Host or leave out Content-Type.
+      // fetch does not let a test set Host or omit Content-Type.
       const request = httpRequest({ port, host: '127.0.0.1', method, path, headers, agent: false });
       request.on('error', reject);
       request.on('response', (response) => {
@@ -76,7 +76,7 @@ export async function startRest(
           });
         };
         response.on('end', answered);
-        // It has no end; its first piece says that it has begun.
+        // An event stream never ends, so resolve on its first chunk.
         if (response.headers['content-type'] === 'text/event-stream')
           response.once('data', () => {
             answered();
@@ -109,7 +109,7 @@ export async function startRest(
   };
 }
 
-/** Sends bytes as they are and returns all that comes back until the connection closes or `until` matches. */
+/** Sends raw bytes and returns everything received until the connection closes or `until` matches. */
 export function sendRaw(port: number, bytes: string | Buffer, until?: RegExp): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
@@ -127,7 +127,7 @@ export async function until(condition: () => boolean, what = 'condition'): Promi
   await eventually(what, condition);
 }
 
-/** The authority of a node whose master is `to`; the streams it opened can be cut by the test. */
+/** The authority of a node whose master is `to`. The test can cut the streams that it opens. */
 export function other(
   to: Rest,
   name = 'node-m',
@@ -141,7 +141,7 @@ export function other(
     open: async () => {
       const [near, far] = duplexPair();
       streams.push(near);
-      // A cut is felt at both ends, as on a connection.
+      // Closing either end closes the other, as on a real connection.
       near.once('close', () => far.destroy());
       far.once('close', () => near.destroy());
       to.server.acceptForwarded(far, from);

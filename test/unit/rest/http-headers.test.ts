@@ -1,4 +1,4 @@
-/** Text of strangers that passes through a node: URLs that it logs, headers that it hands on. */
+/** Untrusted text that passes through a node: logged URLs and forwarded headers. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
@@ -20,7 +20,7 @@ test('what may be a token is in no line of the log', () => {
   }
 });
 
-// As much as fits into the headers that a server reads. Whoever tried each beginning with each end took minutes.
+// The first URL fills the server's header limit. A backtracking implementation would take minutes.
 test('a stranger who writes a long URL gets no time for it', { timeout: 60_000 }, () => {
   const url = `/${'?'.repeat(8000)}${'token'.repeat(1500)}`;
   assert.equal(loggable(url), url);
@@ -29,7 +29,7 @@ test('a stranger who writes a long URL gets no time for it', { timeout: 60_000 }
   assert.equal(loggable(`/?${'token&'.repeat(200)}`), `/?${'token&'.repeat(200)}`);
 });
 
-// Who looks from each space for the comma that ends them takes hours.
+// An implementation that scans ahead from each space would take hours.
 test('a list of headers for one hop with many spaces takes no time', { timeout: 60_000 }, () => {
   const spaces = ' '.repeat(4_000_000);
   const connection = `x${spaces}y ,${spaces}Hop${spaces}`;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { elementSources, memberSource } from '../../../node/lib/json-source.ts';
 
-/** Some JSON, with space wherever it may stand. */
+/** Arbitrary JSON text with optional white space. */
 const json = fc
   .tuple(fc.jsonValue(), fc.constantFrom('', ' ', '\n\t'))
   .map(([value, space]) => JSON.stringify(value, null, space));

@@ -70,7 +70,7 @@ test('runs are counted by how they ended, with their time, their wait and their 
   );
 });
 
-/** What `promtool check metrics` has to say of names (prometheus/util/promlint), for machines without it. */
+/** The naming rules of `promtool check metrics` (prometheus/util/promlint), for machines without that tool. */
 function lint(text: string): readonly string[] {
   const types = [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = '', type = '']) => ({
     name,
@@ -107,7 +107,7 @@ test('metrics are named as Prometheus has it', async () => {
 
 test('the dashboard and the alerts ask for metrics that there are', async () => {
   await using rest = await startRest();
-  // The first is a request that the second tells of.
+  // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
   const known = new Set((await scrape(rest)).match(/^[a-z]\w*/gm));
   for (const file of ['grafana.json', 'alerts.yml']) {

@@ -31,7 +31,7 @@ interface Document {
   readonly tags: readonly { readonly name: string }[];
 }
 
-/** With the schema itself in place of each reference. */
+/** Loads the document with every `$ref` resolved. */
 async function load(rest: Rest): Promise<Document> {
   const { json } = await rest.call('GET', '/openapi.json');
   const { schemas } = json.components as { readonly schemas: Readonly<Record<string, object>> };

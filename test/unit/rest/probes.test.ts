@@ -1,4 +1,4 @@
-/** What balancers and supervisors of processes ask, who hold no token. */
+/** The health probes of load balancers and process supervisors, which have no token. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nobody, nobodyTrusted, other, startRest, until } from './harness.ts';

@@ -4,7 +4,7 @@ import { fail } from '../../../protocols/schema/outcome.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, other, type Reply, type Rest, startRest } from './harness.ts';
 
-/** Five in five seconds: a test is faster. */
+/** This allows five requests per five-second window, which a test easily exceeds. */
 const FEW = { rateLimit: 1 };
 const MOST = 5;
 

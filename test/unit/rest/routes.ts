@@ -1,4 +1,4 @@
-/** Every route and no other, with what it asks of its caller. Each GET is there as HEAD, too. */
+/** The required scope of every route. Each GET route also exists as HEAD. */
 import type { RouteScope } from '../../../node/rest/principal.ts';
 
 export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {

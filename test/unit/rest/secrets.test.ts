@@ -16,7 +16,7 @@ type Way = readonly [
   given: () => unknown,
 ];
 
-/** Each with what the backend was given last. */
+/** The routes that accept secrets, each with a getter for what the backend last received. */
 const waysIn = ({ backend, call, form }: Rest): readonly Way[] => [
   [
     'run',

@@ -1,4 +1,4 @@
-/** Clients that hold what they were given: bodies that drip, answers that nobody takes, connections without end. */
+/** Clients that tie up resources: slow request bodies, unread responses and idle connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -13,7 +13,7 @@ import { nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';
 
 const QUICK = { bodyPatienceMs: 200, answerPatienceMs: 200, slowestBytesPerSecond: 500 };
 
-/** Sends a byte every 20 ms (50 a second); resolves with what comes back until the end. */
+/** Sends one byte every 20 ms, and resolves with everything received until the connection closes. */
 function drip(socket: Socket, head: string): Promise<string> {
   return new Promise((resolve) => {
     let heard = '';
@@ -54,7 +54,7 @@ describe('a body that drips', () => {
     ],
   ] as const) {
     test(`is ended early: ${what}`, async () => {
-      // With Node's own limit alone it would hold its place for a quarter of an hour.
+      // With only Node's request timeout, it would hold its connection for 15 minutes.
       await using rest = await startRest(QUICK);
       const answer = await drip(connect(rest.port, '127.0.0.1'), head);
       assert.match(answer, /^HTTP\/1\.1 408 /);
@@ -101,7 +101,7 @@ describe('a body that drips', () => {
     const form = new FormData();
     form.set('file', new Blob([new Uint8Array(8 * 1024 * 1024)]), 'a.py');
     const asked = rest.form(form);
-    // A client may be silent for four of them.
+    // A client may be silent for four checks.
     await until(() => looks >= 12, 'looks at who is slow');
     take();
     assert.equal((await asked).status, 200);

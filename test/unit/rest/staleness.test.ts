@@ -1,4 +1,4 @@
-/** Answers that may be old are given to who asks for them, and say how old they are. */
+/** Stale reads are served only on request, and report their age. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nobody, other, startRest } from './harness.ts';

@@ -1,4 +1,4 @@
-/** What becomes of the start of a stream, and which calls keep their stream. */
+/** The prelude and framing of streamed responses, and which calls may stream. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mayStream } from '../../../node/invoke/policy.ts';

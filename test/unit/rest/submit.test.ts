@@ -17,7 +17,7 @@ test('submit accepts with 202 and says where to look', async () => {
   assert.equal(reply.headers.location, '/runs/q1');
   assert.deepEqual(reply.json, { run_id: 'q1', status_url: '/runs/q1', state: 'queued' });
   const [submission] = rest.backend.submissions;
-  // For the next master, should this one be lost in the middle.
+  // The node adds a key, so that it can resend the request if it loses the leadership.
   assert.match(submission?.idempotencyKey ?? '', /^[0-9a-f]{32}$/);
   assert.deepEqual(rest.backend.submissions, [
     {
@@ -207,7 +207,7 @@ test('submit with wait answers 200 with the run when it ended, else 202', async 
   assert.deepEqual(waited, [1500]);
   rest.backend.onAwait = async (id) => succeed({ run: queuedRun(id), stdout: null, stderr: null });
   assert.equal((await rest.call('POST', '/submit?wait=1', { function_name: 'f' })).status, 202);
-  // The run is committed: its id is worth more to the client than the refusal.
+  // The run is committed, so its id is more useful to the client than an error.
   rest.backend.onAwait = async () => fail({ code: 'NO_MASTER', message: 'lost' });
   assert.equal((await rest.call('POST', '/submit?wait=1', { function_name: 'f' })).status, 202);
 });

@@ -130,7 +130,7 @@ describe('REST by https', { skip: noCertificates }, () => {
     await using soon = await start(authority.issue({ days: 3 }));
     assert.match(soon.server.certificateTrouble() ?? '', /expires at .*SIGHUP/);
     assert.equal(soon.said.at(-1)?.level, 'warn');
-    // It still runs functions, so it starts; but it is an error.
+    // The node can still run functions, so it starts, but it logs an error.
     await using late = await start(authority.issue({ days: -1 }));
     assert.match(late.server.certificateTrouble() ?? '', /expired at/);
     assert.equal(late.said.at(-1)?.level, 'error');

@@ -1,4 +1,4 @@
-/** Tokens and the audit trail by REST. */
+/** The REST routes for tokens and the audit trail. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';

@@ -9,7 +9,7 @@ const BOUNDARY = 'xxBOUNDARYxx';
 const NEW = '/controller/task/new';
 const MiB = 1024 * 1024;
 
-/** A form as bytes, so that a test can send what FormData would mend. */
+/** Builds a form as raw bytes, so that a test can send what FormData would correct. */
 const part = (disposition: string, content: string) =>
   `--${BOUNDARY}\r\nContent-Disposition: form-data; ${disposition}\r\n\r\n${content}\r\n`;
 const filePart = (fileName: string, content = 'print(1)') =>
@@ -147,7 +147,7 @@ test('too large by Content-Length is 413 before anything is read', async () => {
   const head = `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=${BOUNDARY}\r\nContent-Length: ${1024 * MiB}\r\n`;
   const early = await sendRaw(rest.port, `${head}\r\n${filePart('a.py')}`, /TOO_LARGE/);
   assert.match(early, /^HTTP\/1\.1 413 /);
-  // A client that asks first is not told to continue.
+  // A client that sends Expect does not get 100 Continue.
   const asked = await sendRaw(rest.port, `${head}Expect: 100-continue\r\n\r\n`, /TOO_LARGE/);
   assert.match(asked, /^HTTP\/1\.1 413 /);
   assert.match(asked, /connection: close/i);
@@ -189,12 +189,12 @@ test('too large without Content-Length is 413 as soon as the limit is passed, an
     `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=${BOUNDARY}\r\nTransfer-Encoding: chunked\r\n\r\n`,
   );
   await send(Buffer.from(filePart('a.py', '').slice(0, -2)));
-  // Twice the limit and never an end: the client goes on sending while it is being refused.
+  // Send twice the limit without ending the body, so the client is still sending when it is refused.
   for (let sent = 0; sent < 32; sent += 1) await send(chunk);
   await until(() => heard.includes('TOO_LARGE'), 'the refusal');
   assert.match(heard, /^HTTP\/1\.1 413 /);
   await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
-  // What is still coming is not read for ever.
+  // The server stops reading the rest after a while.
   await closed;
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
@@ -252,11 +252,11 @@ test('a backend that gives up half-way, as with a full disk, is what the client 
   };
   rest.backend.uploadAnswer = async ({ content }) => {
     for await (const _chunk of content) {
-      // Long enough for the copying to wait for its reader …
+      // Wait until the copy is blocked on this reader.
       await turns();
       break;
     }
-    // … and to notice that it has gone before the backend has tidied up and answers.
+    // Let the copy notice that the reader is gone before the backend responds.
     await turns();
     return fail({ code: 'UNAVAILABLE', message: 'the disk of this node is full', retryAfterSeconds: 5 });
   };

@@ -17,7 +17,7 @@ export function fromPdm(source: string, pyproject: Table, isLocked: boolean): Tr
     if (!isPypi(index.url)) result.options.push(`--${option} ${index.url}`);
   }
   const resolution = tableAt(pdm, 'resolution');
-  // The effect of the others is in the lock file.
+  // The other settings only affect resolution, whose result is already in the lock file.
   refuseOthers(source, '[tool.pdm.resolution]', resolution, [
     'overrides',
     ...(isLocked ? ['allow-prereleases', 'respect-source-order', 'exclude-newer'] : []),

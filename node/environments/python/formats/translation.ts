@@ -12,7 +12,7 @@ export interface Translation {
 
 export const emptyTranslation = (): Translation => ({ dependencies: [], options: [], uv: { sources: {} } });
 
-/** Projects name PyPI by habit. The mirror of the nodes stands for it. */
+/** Projects often name PyPI explicitly. The nodes' mirror replaces it. */
 export const isPypi = (url: unknown): boolean =>
   url == null || /^https?:\/\/pypi\.(?:python\.)?org(?:[/:]|$)/.test(String(url));
 
