@@ -10,7 +10,7 @@ import { startRest } from '../rest/harness.ts';
 
 const FILE = join(import.meta.dirname, '../../../client/api.ts');
 
-test('the types of the client are those of the document', async () => {
+test('the generated client types match the OpenAPI document', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');
   const types = typesOf(json as unknown as OpenApiDocument);

@@ -5,7 +5,7 @@ import { LiveConfig } from '../../../node/config/live.ts';
 
 const START = defaultsOf({}, { name: 'host', homeDirectory: '/home/me', memoryBytes: 2 ** 30 });
 
-test('a node that runs takes what may change, and names what needs a restart', () => {
+test('a running node applies reloadable options and lists those that need a restart', () => {
   const live = new LiveConfig(START);
   const { now } = live;
   const next = { ...START, queueLimit: 5, listen: ['/ip4/0.0.0.0/tcp/1'], rest: { ...START.rest } };

@@ -41,7 +41,7 @@ const refuses = (sources: Partial<ConfigSources>, code: ConfigErrorCode, message
   });
 
 describe('loadConfig', () => {
-  test('gives the defaults when nothing is said', async () => {
+  test('returns the defaults when no option is set', async () => {
     const config = await load({ environment: { XDG_STATE_HOME: '/state' } });
     assert.deepEqual(config, { ...DEFAULTS, dataDir: '/state/fsched' });
     assert.deepEqual([config.name, config.memoryLimit], ['host', 8 * 2 ** 30]);
@@ -52,7 +52,7 @@ describe('loadConfig', () => {
     assert.equal(config.dataDir, '/home/me/.local/state/fsched');
   });
 
-  test('lets flags win over environment over file over defaults', async () => {
+  test('prefers flags to the environment, the environment to the file, and the file to defaults', async () => {
     const config = await write({ name: 'file', voters: 3, queueLimit: 7, rest: '127.0.0.1:1' });
     const environment = { FSCHED_NAME: 'environment', FSCHED_VOTERS: '7', FSCHED_CONFIG: config };
     const loaded = await load({ flags: { name: 'flag' }, environment });
@@ -63,7 +63,7 @@ describe('loadConfig', () => {
     assert.equal(loaded.heartbeatMs, DEFAULTS.heartbeatMs);
   });
 
-  test('takes every option from each of the three places', async () => {
+  test('reads every option from a flag, a variable and the file', async () => {
     const values: Readonly<Record<keyof NodeConfig, string>> = {
       name: 'n',
       dataDir: '/d',
@@ -207,7 +207,7 @@ describe('loadConfig', () => {
     assert.equal(NODE_OPTIONS.length, Object.keys(DEFAULTS).length);
   });
 
-  test('tells each default as it would be written', () => {
+  test('formats each default as a user would write it', () => {
     const told = Object.fromEntries(NODE_OPTIONS.map((option) => [option.key, option.default]));
     assert.deepEqual(
       [told.rest, told.maxUploadBytes, told.outputLimitBytes, told.timeLimitMs, told.heartbeatMs],
@@ -219,13 +219,13 @@ describe('loadConfig', () => {
     );
   });
 
-  test('freezes the result to its depths', async () => {
+  test('freezes the result deeply', async () => {
     const config = await load({ flags: { join: ['a:1'], llcGeometry: '4x1MiB' } });
     for (const part of [config, config.rest, config.join, config.llcGeometry])
       assert.ok(Object.isFrozen(part));
   });
 
-  test('reads paths from where they were written', async () => {
+  test('resolves a relative path against the directory of its source', async () => {
     const config = await write({ tokenFile: 'token', dataDir: '/absolute' });
     const loaded = await load({ flags: { config }, workingDirectory: '/elsewhere' });
     assert.equal(loaded.tokenFile, join(folder, 'token'));
@@ -233,14 +233,14 @@ describe('loadConfig', () => {
     assert.equal((await load({ flags: { dataDir: 'data' } })).dataDir, join(folder, 'data'));
   });
 
-  test('takes JSON numbers and lists from the file', async () => {
+  test('accepts JSON numbers and lists in the file', async () => {
     const config = await write({ join: ['a:1', 'b'], timeLimitMs: 5000, voters: 3 });
     const loaded = await load({ flags: { config } });
     assert.deepEqual(loaded.join, ['a:1', 'b']);
     assert.equal(loaded.timeLimitMs, 5000);
   });
 
-  test('takes shares of the memory, switches without a value, and no limit', async () => {
+  test('accepts memory percentages, switches without a value, and "none" for no limit', async () => {
     assert.equal((await load({ flags: { memoryLimit: '50%' } })).memoryLimit, 5 * 2 ** 30);
     assert.equal((await load({ flags: { memoryLimit: 'none' } })).memoryLimit, null);
     const config = await write({ sandboxNetwork: true, cpuLimit: 2, processLimit: 7 });
@@ -249,13 +249,13 @@ describe('loadConfig', () => {
     assert.equal((await load({ flags: { config, sandboxNetwork: 'off' } })).sandboxNetwork, false);
   });
 
-  test('takes an empty variable for none', async () => {
+  test('treats an empty environment variable as unset', async () => {
     assert.equal((await load({ environment: { FSCHED_VOTERS: '' } })).voters, DEFAULTS.voters);
   });
 });
 
 describe('loadConfig refuses', () => {
-  test('an unknown key, and names the nearest', async () => {
+  test('an unknown key, suggesting the closest valid one', async () => {
     await refuses(
       { flags: { config: await write({ data_dir: 'x' }) } },
       'UNKNOWN_KEY',
@@ -264,7 +264,7 @@ describe('loadConfig refuses', () => {
     await refuses({ flags: { config: await write({ voter: 3 }) } }, 'UNKNOWN_KEY', /did you mean "voters"/);
   });
 
-  test('a file that is missing, no JSON, or no object', async () => {
+  test('a file that is missing, is not JSON, or is not an object', async () => {
     await refuses({ flags: { config: 'missing.json' } }, 'FILE_UNREADABLE', /missing\.json/);
     await refuses({ flags: { config: await write('{') } }, 'FILE_NOT_JSON', /not valid JSON/);
     await refuses({ flags: { config: await write([1]) } }, 'FILE_NOT_JSON', /JSON object/);
@@ -314,7 +314,7 @@ describe('examineConfig', () => {
     return examineConfig({ flags, environment: { FSCHED_NAME: 'a\nb' }, workingDirectory: folder, host });
   };
 
-  test('tells all faults at once, and each option only once', async () => {
+  test('reports all errors at once, and each option only once', async () => {
     const { faults } = await examine({
       voter: 3,
       queueLimit: 0,
@@ -334,12 +334,12 @@ describe('examineConfig', () => {
     );
   });
 
-  test('goes on without a file that is none', async () => {
+  test('keeps checking the other sources when the file is not valid JSON', async () => {
     const { faults, config } = await examine('{');
     assert.deepEqual([faults.map(({ code }) => code), config.name], [['FILE_NOT_JSON', 'BAD_VALUE'], 'host']);
   });
 
-  test('a node that starts is told the first, and how many there are', () =>
+  test('a starting node reports the first error and the number of others', () =>
     refuses(
       { flags: { voters: '4', llc: 'magic' } },
       'BAD_VALUE',
@@ -347,7 +347,7 @@ describe('examineConfig', () => {
     ));
 });
 
-test('a variable that no option has is told with the nearest that is one', () => {
+test('an unknown FSCHED_ variable is reported with the closest valid name', () => {
   const environment = {
     FSCHED_DATADIR: '/x',
     FSCHED_DATA_DIR: '/x',

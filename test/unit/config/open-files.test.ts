@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { warnIfOpen } from '../../../node/daemon/preflight.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-test('a token file that others can read is warned of, with what to do', async () => {
+test('a token file that other users can read causes a warning with the remedy', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-open-'));
   const file = join(folder, 'token');
   await writeFile(file, 'secret');

@@ -16,7 +16,7 @@ for (const [target, expected] of [
   ['/ip4/192.0.2.1/tcp/7', '/ip4/192.0.2.1/tcp/7'],
   [`/ip4/192.0.2.1/tcp/7/p2p/${PEER}`, `/ip4/192.0.2.1/tcp/7/p2p/${PEER}`],
 ] as const) {
-  test(`${target} is ${expected}`, async () => {
+  test(`the dial target ${target} parses to ${expected}`, async () => {
     const parsed = await parseTarget(target);
     assert.equal(parsed.ok && parsed.value.toString(), expected);
   });
@@ -42,7 +42,7 @@ for (const target of [
   '/ip4/192.0.2.1/udp/7',
   '/nonsense/1',
 ]) {
-  test(`"${target}" is refused with a sentence`, async () => {
+  test(`the dial target "${target}" is refused with an explanation`, async () => {
     const parsed = await parseTarget(target);
     assert.equal(parsed.ok, false);
     assert.match(parsed.ok ? '' : parsed.error, /^write HOST, .*, not "/);
@@ -66,7 +66,7 @@ for (const target of [
   `/ip4/192.0.2.1/tcp/7/p2p/${PEER}`,
   '/ip4/192.0.2.1/tcp/0',
 ]) {
-  test(`a node can't be announced as ${target}, which leads nobody to it`, async () => {
+  test(`a node cannot be announced as ${target}, which peers could not dial`, async () => {
     const parsed = await parseAnnounced(target);
     assert.match(parsed.ok ? '' : parsed.error, /^write an address at which others/);
   });

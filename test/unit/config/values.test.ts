@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../../node/config/values.ts';
 import { formatHostPort, parseHostPort } from '../../../node/net/addresses.ts';
 
-describe('values of options', () => {
-  test('reads back every size that it writes', () => {
+describe('option values', () => {
+  test('every formatted size parses back to its value', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 40 }), (bytes) => {
         assert.deepEqual(parseSize(0, 2 ** 40)(formatSize(bytes)), { ok: true, value: bytes });
@@ -13,7 +13,7 @@ describe('values of options', () => {
     );
   });
 
-  test('reads back every duration that it writes', () => {
+  test('every formatted duration parses back to its value', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 ** 8 }), (ms) => {
         assert.deepEqual(parseDuration(0, 10 ** 8)(formatDuration(ms)), { ok: true, value: ms });
@@ -21,7 +21,7 @@ describe('values of options', () => {
     );
   });
 
-  test('reads back every address that it writes', () => {
+  test('every formatted address parses back to its value', () => {
     const host = fc.oneof(fc.ipV4(), fc.constantFrom('::1', 'fe80::1', '::'), fc.domain());
     fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (name, port) => {
@@ -33,7 +33,7 @@ describe('values of options', () => {
     );
   });
 
-  test('knows the units', () => {
+  test('unit suffixes are accepted in all their spellings', () => {
     for (const text of ['1M', '1MB', '1MiB', '1 mib', '1024k', '1048576', '0.5M']) {
       const parsed = parseSize(0, 2 ** 30)(text);
       assert.equal(parsed.ok && parsed.value, text === '0.5M' ? 2 ** 19 : 2 ** 20, text);

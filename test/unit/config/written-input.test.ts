@@ -54,7 +54,7 @@ test('a refused configuration names the cause', async () => {
     assert.match((await examine(content)).faults[0]?.message ?? 'accepted', cause);
 });
 
-test('other ambiguous values keep their meaning and cause a warning', async () => {
+test('an ambiguous value that deletes no data keeps its meaning and causes a warning', async () => {
   for (const [key, written, value, warning] of [
     ['drainTimeout', '30', 30, /30 means 30 milliseconds; add a unit/],
     ['foundingTokenTtl', '"6M"', 360_000, /6M means 6 minutes/],

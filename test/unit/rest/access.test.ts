@@ -15,7 +15,7 @@ const dependencies = () => ({
   localUser: nobodyTrusted,
 });
 
-test('what counts as loopback', () => {
+test('only loopback addresses and localhost count as loopback', () => {
   for (const host of ['127.0.0.1', '127.9.9.9', '::1', '[::1]', 'localhost', 'LOCALHOST']) {
     assert.equal(isLoopback(host), true, host);
   }
@@ -24,7 +24,7 @@ test('what counts as loopback', () => {
   }
 });
 
-test('a caller is counted by its address, or by its network where it has all of one', () => {
+test('a caller is counted by its IPv4 address or its IPv6 /64', () => {
   for (const [address, network] of [
     ['192.0.2.1', '192.0.2.1'],
     ['::ffff:192.0.2.1', '192.0.2.1'],
@@ -41,13 +41,13 @@ test('a caller is counted by its address, or by its network where it has all of 
     assert.equal(networkOf(address), network, address);
 });
 
-test('a port in use is an error that says so', async () => {
+test('a port that is in use fails with LISTEN_FAILED', async () => {
   await using rest = await startRest();
   await using second = createRestServer({ port: rest.port }, dependencies());
   await assert.rejects(second.start(), { code: 'LISTEN_FAILED', message: /in use.*--rest/ });
 });
 
-test('without a token, other names (DNS rebinding) and other origins are 403', async () => {
+test('without a token, an unknown Host (DNS rebinding) or a foreign Origin gets 403', async () => {
   await using rest = await startRest();
   const { port } = rest;
   const good = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`, '10.1.2.3'];
@@ -83,7 +83,7 @@ test('without a token, other names (DNS rebinding) and other origins are 403', a
   assert.deepEqual(rest.backend.submissions, []);
 });
 
-test('behind a reverse proxy a token is needed, whoever the proxy runs as, and pages of other names stay out', async () => {
+test('requests through a reverse proxy need a token, and foreign origins are still refused', async () => {
   await using rest = await startRest({ allowedHosts: ['fsched.example.org'] });
   const ask = async (headers: Record<string, string>) =>
     (await rest.call('GET', '/tasks', undefined, headers)).status;
@@ -107,7 +107,7 @@ test('behind a reverse proxy a token is needed, whoever the proxy runs as, and p
   assert.match(String(said.json.message), /--allowed-host NAME/);
 });
 
-test('what is not HTTP is answered 400 and the connection closed', async () => {
+test('invalid HTTP gets 400 and the connection is closed', async () => {
   await using rest = await startRest();
   const answer = await sendRaw(rest.port, 'what is this?\r\n\r\n');
   assert.match(answer, /^HTTP\/1\.1 400 /);
@@ -120,7 +120,7 @@ test('what is not HTTP is answered 400 and the connection closed', async () => {
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a client that is too slow with its headers is answered 408', async () => {
+test('a client that sends its headers too slowly gets 408', async () => {
   await using rest = await startRest({ headersTimeoutMs: 50, requestTimeoutMs: 100 });
   const answer = await sendRaw(rest.port, 'GET / HTTP/1.1\r\nHost: local');
   assert.match(answer, /^HTTP\/1\.1 408 /);
@@ -148,7 +148,7 @@ test('stop lets a request finish, refuses new connections, and can be called twi
   await Promise.all([stopped, rest.server.stop()]);
 });
 
-test('stop breaks off what does not finish in time', async () => {
+test('stop aborts requests that do not finish in time', async () => {
   const rest = await startRest({ stopTimeoutMs: 20 });
   rest.backend.onRun = () => new Promise(() => {});
   const pending = rest.call('POST', '/controller/task/run', { command: 'x', task_id: 't1', input_size: 1 });

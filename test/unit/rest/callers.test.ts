@@ -34,7 +34,7 @@ function assertUntouched({ backend }: Rest): void {
 }
 
 describe('tokens', () => {
-  test('a stranger gets nothing but a word of health and the description of the API', async () => {
+  test('an anonymous caller gets only the brief health status and the API description', async () => {
     await using rest = await strangers();
     for (const { route, method, path, isOpen } of ROUTES) {
       const reply = await rest.call(method, path, method === 'POST' ? SUBMIT : undefined);
@@ -51,7 +51,7 @@ describe('tokens', () => {
     assertUntouched(rest);
   });
 
-  test('on every route a token counts as far as its scope goes, and 403 names what is missing', async () => {
+  test('every route enforces its scope, and a 403 names the missing one', async () => {
     await using rest = await strangers();
     const headers = Object.fromEntries(SCOPES.map((scope) => [scope, rest.backend.addToken(scope, scope)]));
     for (const { route, method, path, needed, isOpen } of ROUTES) {
@@ -72,7 +72,7 @@ describe('tokens', () => {
     }
   });
 
-  test('a token that does not hold is 401 on every route, also where none is needed, and also for root', async () => {
+  test('an invalid token gets 401 even from root and on routes that need none', async () => {
     await using rest = await startRest();
     rest.backend.authenticator.set('gone', fail('REVOKED'));
     rest.backend.authenticator.set('late', fail('EXPIRED'));
@@ -101,14 +101,14 @@ describe('tokens', () => {
     assert.equal((await rest.call('GET', '/tasks', undefined, good)).status, 200);
   });
 
-  test('a token in the URL is none', async () => {
+  test('a token in the URL is ignored', async () => {
     await using rest = await strangers();
     rest.backend.addToken('secret', 'admin');
     for (const query of ['access_token=secret', 'token=secret', 'authorization=Bearer%20secret'])
       assert.equal((await rest.call('GET', `/tasks?${query}`)).status, 401, query);
   });
 
-  test('with a token, any Host and Origin will do', async () => {
+  test('with a token, any Host and Origin are accepted', async () => {
     await using rest = await strangers();
     const headers = { host: 'node.example.org', origin: 'http://page.example.org' };
     const token = rest.backend.addToken('secret', 'read');
@@ -116,8 +116,8 @@ describe('tokens', () => {
   });
 });
 
-describe('users of this machine', () => {
-  test('whom they are taken for', () => {
+describe('local users', () => {
+  test('only root and the daemon user are trusted, and the latter only if runs are isolated from it', () => {
     const users = (own: number, asDaemon: boolean) => [...trustedUsers(own, asDaemon)];
     assert.deepEqual(users(1000, false), [0, 1000]);
     assert.deepEqual(users(0, false), [0]);
@@ -128,7 +128,7 @@ describe('users of this machine', () => {
     assert.deepEqual(users(65_534, false), [0]);
   });
 
-  test('their requests need no token, over IPv4, IPv6, both in one, and one connection', async () => {
+  test('a trusted user needs no token over IPv4, IPv6, dual-stack and reused connections', async () => {
     await using rest = await startRest({ host: '::' });
     for (const host of ['127.0.0.1', '127.8.9.10', '::1', '::ffff:127.0.0.1']) {
       const status = await new Promise((resolve, reject) => {
@@ -143,7 +143,7 @@ describe('users of this machine', () => {
     assert.equal(heard.match(/200 OK/g)?.length, 2);
   });
 
-  test('a connection is looked up once', async () => {
+  test('the owner of a connection is looked up only once', async () => {
     let asked = 0;
     const owners = {
       ownerOf: async () => {
@@ -158,7 +158,9 @@ describe('users of this machine', () => {
     assert.equal(asked, 1);
   });
 
-  test('another user gets nothing, however it asks', { skip: process.geteuid?.() !== 0 }, async () => {
+  test('an untrusted local user is refused however it connects', {
+    skip: process.geteuid?.() !== 0,
+  }, async () => {
     await using rest = await startRest({ host: '::' });
     const asOther = (args: readonly string[], input = '') =>
       new Promise<string>((resolve) => {
@@ -199,7 +201,7 @@ describe('users of this machine', () => {
     assert.match(answer, /"run_id"/);
   });
 
-  test('beyond loopback they need a token, too', async () => {
+  test('a trusted user needs a token on a non-loopback address', async () => {
     const [address] = Object.values(networkInterfaces())
       .flatMap((each) => each ?? [])
       .filter(({ internal, family }) => !internal && family === 'IPv4');
@@ -216,7 +218,7 @@ describe('users of this machine', () => {
     assert.equal(await get(rest.backend.addToken('secret', 'read')), 200);
   });
 
-  test('who asks through a proxy on this machine is not its user', async () => {
+  test('a request through a local proxy is not trusted as a local user', async () => {
     await using rest = await startRest();
     const forwarded = ['for', 'proto', 'host', 'port', 'server'].map((what) => `x-forwarded-${what}`);
     for (const header of ['forwarded', 'via', 'x-real-ip', ...forwarded])
@@ -227,7 +229,7 @@ describe('users of this machine', () => {
       );
   });
 
-  test('on a machine whose node may not do everything neither may they', async () => {
+  test('a trusted user has no more than the scope of its node', async () => {
     await using rest = await startRest();
     rest.backend.scopes.set('node-a', 'submit');
     assert.equal((await rest.call('POST', '/submit', SUBMIT)).status, 202);
@@ -236,7 +238,7 @@ describe('users of this machine', () => {
     assert.match(reply.text, /needs the scope \\"admin\\"/);
   });
 
-  test('nobody is trusted where the tables of sockets can not be read', async () => {
+  test('no local user is trusted if the socket tables cannot be read', async () => {
     const owners = new SocketOwners({ ipv4: '/proc/none', ipv6: '/proc/none' });
     await using rest = await startRest({}, undefined, {
       trusts: localUser(
@@ -247,7 +249,7 @@ describe('users of this machine', () => {
   });
 });
 
-describe('over the mesh', () => {
+describe('requests forwarded over the mesh', () => {
   /** Starts a master, and a member that forwards every request to it. */
   async function pair(from: string, atFollower: Scope = 'admin') {
     const master = await strangers();
@@ -272,7 +274,7 @@ describe('over the mesh', () => {
     return { master, follower, sent: () => sent, [Symbol.asyncDispose]: close };
   }
 
-  test('a member is checked like anybody: a worker may submit, and not remove members', async () => {
+  test('a member is limited to its scope: a worker may submit but not remove members', async () => {
     await using nodes = await pair('node-b');
     const { follower, master } = nodes;
     assert.equal((await follower.call('POST', '/submit', SUBMIT)).status, 202);
@@ -282,13 +284,13 @@ describe('over the mesh', () => {
     assert.deepEqual(master.backend.selected, []);
   });
 
-  test('a node that is no member, or not any more, is a stranger', async () => {
+  test('a node that is not a member gets 401', async () => {
     await using nodes = await pair('node-x');
     assert.equal((await nodes.follower.call('POST', '/submit', SUBMIT)).status, 401);
     assertUntouched(nodes.master);
   });
 
-  test('a token goes on with its request and is checked by who answers', async () => {
+  test('a token is forwarded with its request and checked by the master', async () => {
     await using nodes = await pair('node-a');
     const { follower, master, sent } = nodes;
     const token = follower.backend.addToken('of-a-person', 'admin');
@@ -307,7 +309,7 @@ describe('over the mesh', () => {
     assert.match(sent(), /authorization: Bearer of-a-person/i);
   });
 
-  test("a node's own token stays on its machine: the other end knows the node", async () => {
+  test("a node's own token is never forwarded, because the master authenticates the node", async () => {
     await using nodes = await pair('node-a');
     const { follower, sent } = nodes;
     const own = {
@@ -323,7 +325,7 @@ describe('over the mesh', () => {
     assert.doesNotMatch(sent(), /authorization/i);
   });
 
-  test('no header makes a request from this machine one of a member', async () => {
+  test("no header can make a local request pass as a member's", async () => {
     await using rest = await strangers();
     const headers = { 'fsched-served-by': 'node-a', 'fsched-not-master': '1', from: 'node-a' };
     assert.equal((await rest.call('POST', '/submit', SUBMIT, headers)).status, 401);

@@ -60,14 +60,14 @@ test('tenants that compete converge on equal shares', () => {
   assert.ok(Math.abs(first.length - late.length) < 10, `${first.length} and ${late.length}`);
 });
 
-test('the connections of one remote address are shared too', () => {
+test('the connection limit of one remote address is shared between tenants too', () => {
   const shares = new ConnectionShares(restDefaults);
   const held = fill(shares, 'a', 'f', '192.0.2.1');
   assert.deepEqual([held.length, fill(shares, 'b', 'f', '192.0.2.1').length], [256, 86]);
   assert.equal(fill(shares, 'a', 'f', '192.0.2.2').length, 256);
 });
 
-test('durable waits and streams have shares, counted at the node that they entered', async () => {
+test('durable waits and streams count against the shares of the node that they entered', async () => {
   const backend = new FakeBackend();
   const gate = Promise.withResolvers<void>();
   let waiting = 0;

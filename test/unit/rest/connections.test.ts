@@ -50,8 +50,8 @@ function setUp({ tls = false, maxConnections = 1000, maxConnectionsPerAddress = 
   return { clock, connections, server, arrive };
 }
 
-describe('connections of one caller', () => {
-  test('are counted by its network, whatever addresses of it it takes', () => {
+describe('the per-network connection limit', () => {
+  test('counts all addresses of an IPv6 /64 together', () => {
     const { arrive } = setUp();
     const told = ['2001:db8::1', '2001:db8::2', '2001:db8:0:0:3::1', '2001:db8:0:1::1', '2001:db8::'].map(
       (address) => arrive(address).told.slice(0, 12),
@@ -59,7 +59,7 @@ describe('connections of one caller', () => {
     assert.deepEqual(told, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
   });
 
-  test('are counted by TLS before the handshake, and told after it', () => {
+  test('counts a TLS connection before its handshake and sends the refusal after it', () => {
     const { arrive, server, connections } = setUp({ tls: true });
     const held = [arrive('192.0.2.1'), arrive('192.0.2.1')];
     const refused = arrive('192.0.2.1');
@@ -75,7 +75,7 @@ describe('connections of one caller', () => {
     assert.equal(speaks.told, '');
   });
 
-  test('make room by closing the longest idle one of the same network, never a busy one', () => {
+  test('evicts the longest-idle connection of the same network, never a busy one', () => {
     const { arrive, connections } = setUp({ maxConnectionsPerAddress: 3 });
     const held = ['192.0.2.9', '192.0.2.1', '192.0.2.1', '192.0.2.1'].map(arrive);
     const [endOther, , endSecond, endThird] = held.map((each) =>
@@ -91,7 +91,7 @@ describe('connections of one caller', () => {
     assert.match(arrive('192.0.2.1').told, /^HTTP\/1\.1 503 /);
   });
 
-  test('beyond its limit take no room of others while they are told', async () => {
+  test('bounds pending refusals and does not count them against other networks', async () => {
     const { arrive, clock } = setUp();
     const all = Array.from({ length: 2 + 64 + 36 }, () => arrive('192.0.2.1'));
     await settled();
@@ -103,8 +103,8 @@ describe('connections of one caller', () => {
   });
 });
 
-describe('when all connections are taken', () => {
-  test('the operator of the machine still gets in, and no other user of it', async () => {
+describe('at the connection limit', () => {
+  test('a trusted local user can still connect, but other local users cannot', async () => {
     let asks = 'somebody';
     const trusts = async () => (asks === 'root' ? 'root' : null);
     await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts });
@@ -116,7 +116,7 @@ describe('when all connections are taken', () => {
     for (const socket of held) socket.destroy();
   });
 
-  test('by idle keep-alive connections, a probe replaces one', async () => {
+  test('a probe evicts an idle keep-alive connection', async () => {
     await using rest = await startRest({ maxConnections: 2 }, new FakeBackend(), { trusts: nobodyTrusted });
     const held: Socket[] = [];
     while (held.length < 2) {
@@ -131,7 +131,7 @@ describe('when all connections are taken', () => {
     held[1]?.destroy();
   });
 
-  describe('by handshakes of TLS that never end', { skip: noCertificates, timeout: 60_000 }, () => {
+  describe('stalled TLS handshakes', { skip: noCertificates, timeout: 60_000 }, () => {
     const stall = async (port: number): Promise<Socket[]> => {
       const sockets = [1, 2, 3].map(() => connect(port, '127.0.0.1'));
       await Promise.all(sockets.map((socket) => once(socket, 'connect')));
@@ -146,7 +146,7 @@ describe('when all connections are taken', () => {
       return String(answer).slice(0, 12);
     };
 
-    test('these count', async () => {
+    test('count towards the connection limit', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, tls: authority.issue() };
       await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
@@ -155,7 +155,7 @@ describe('when all connections are taken', () => {
       for (const socket of stalled) socket.destroy();
     });
 
-    test('these are closed when their time is over', async () => {
+    test('are closed after the header timeout', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, headersTimeoutMs: 100, tls: authority.issue() };
       await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
@@ -165,11 +165,11 @@ describe('when all connections are taken', () => {
   });
 });
 
-describe('requests that come before the one in progress is answered', () => {
+describe('pipelined requests', () => {
   const follow = 'GET /runs/r1/output?follow=true HTTP/1.1\r\nHost: localhost\r\n\r\n';
   const health = 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
-  test('begin one after the other, and never when their connection is gone', async () => {
+  test('start one at a time, and never after their connection has closed', async () => {
     const backend = new FakeBackend();
     const followed: Readable[] = [];
     backend.onOutput = async () => {
@@ -185,14 +185,14 @@ describe('requests that come before the one in progress is answered', () => {
     assert.equal(followed.length, 1, 'whoever hangs up leaves none of them behind');
   });
 
-  test('are answered in their order', async () => {
+  test('get their responses in order', async () => {
     await using rest = await startRest();
     const close = health.replace('\r\n\r\n', '\r\nConnection: close\r\n\r\n');
     const heard = await sendRaw(rest.port, health.repeat(7) + close);
     assert.equal(heard.match(/HTTP\/1\.1 200 /g)?.length, 8);
   });
 
-  test('end the connection when there are many', { timeout: 60_000 }, async () => {
+  test('close the connection when too many are waiting', { timeout: 60_000 }, async () => {
     const backend = new FakeBackend();
     const stream = new Readable({ read() {} });
     backend.onOutput = async () => ({ ok: true, value: stream });
@@ -202,7 +202,7 @@ describe('requests that come before the one in progress is answered', () => {
   });
 });
 
-test('a connection still serves a client that is late by what it was told', async () => {
+test('an idle connection stays open for a grace period beyond the advertised keep-alive timeout', async () => {
   const ask = async (socket: Socket): Promise<string> => {
     socket.write('HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n');
     return String(await once(socket, 'data'));

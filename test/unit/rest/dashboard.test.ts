@@ -5,7 +5,7 @@ import { nobodyTrusted, startRest } from './harness.ts';
 
 const BROWSER = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' };
 
-test('anybody gets the dashboard, under any name, and nothing that it could load from elsewhere', async () => {
+test('the dashboard needs no token or known host name, and may load nothing from other origins', async () => {
   await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
   const headers = { ...BROWSER, host: 'alpha.example.org' };
   const page = await rest.call('GET', '/ui', undefined, headers);
@@ -28,7 +28,7 @@ test('anybody gets the dashboard, under any name, and nothing that it could load
   assert.equal((await rest.call('GET', '/tasks')).status, 401);
 });
 
-test('browsers are shown to the dashboard, and programs get the links', async () => {
+test('the root path redirects browsers to the dashboard and gives other clients the links', async () => {
   await using rest = await startRest();
   const shown = await rest.call('GET', '/', undefined, BROWSER);
   assert.deepEqual([shown.status, shown.headers.location, shown.headers.vary], [302, 'ui', 'accept']);
@@ -38,7 +38,7 @@ test('browsers are shown to the dashboard, and programs get the links', async ()
   assert.equal((told.json.links as Record<string, string>).dashboard, '/ui');
 });
 
-test('there is no other file', async () => {
+test('no file outside the dashboard build is served', async () => {
   await using rest = await startRest();
   for (const name of ['app.js', '..%2Ffsched.js', '%2Fetc%2Fpasswd', 'index.html.1.tmp']) {
     const reply = await rest.call('GET', `/ui/${name}`);
@@ -47,7 +47,7 @@ test('there is no other file', async () => {
   }
 });
 
-test('who asks is told who that is, and what it may do', async () => {
+test('/whoami returns the identity and scope of the caller', async () => {
   await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
   const token = rest.backend.addToken('ci', 'submit');
   assert.deepEqual((await rest.call('GET', '/whoami', undefined, token)).json, {

@@ -54,8 +54,8 @@ class Follower {
   }
 }
 
-describe('who follows events', () => {
-  test('is told those from now on, without a master too, and resumes by the last id', async () => {
+describe('the event stream', () => {
+  test('sends new events even without a master, and resumes after Last-Event-ID', async () => {
     const backend = new FakeBackend();
     backend.authorityNow = nobody;
     await using rest = await startRest({}, backend);
@@ -77,14 +77,14 @@ describe('who follows events', () => {
     assert.deepEqual(await other.hears(1), ['r4']);
   });
 
-  test('waits at a node that has not come so far', async () => {
+  test('waits until a lagging node reaches the requested id', async () => {
     await using rest = await startRest();
     const ahead = await Follower.of(rest, '?after=3');
     queue(rest.backend, 'r1', 'r2', 'r3');
     assert.deepEqual(await ahead.hears(1), ['r3']);
   });
 
-  test('is told what the node no longer has', async () => {
+  test('reports events that the node has discarded', async () => {
     await using rest = await startRest();
     const ids = Array.from({ length: 9 }, (_, index) => `r${index}`);
     queue(rest.backend, ...ids);
@@ -93,7 +93,7 @@ describe('who follows events', () => {
     assert.deepEqual(late.events, [{ type: 'events-missed', id: 6, at: null, after: 1 }]);
   });
 
-  test('is refused what makes no sense', async () => {
+  test('refuses invalid parameters', async () => {
     await using rest = await startRest();
     assert.equal((await rest.call('GET', '/events?node=host.example&task=a%20b')).status, 200);
     for (const [query, headers, message] of [
@@ -107,14 +107,14 @@ describe('who follows events', () => {
     }
   });
 
-  test('hears the end when the node stops', async () => {
+  test('ends when the node stops', async () => {
     const rest = await startRest({ stopTimeoutMs: 60_000 });
     const follower = await Follower.of(rest);
     await rest.server.stop();
     await until(() => follower.ended, 'the end of the answer');
   });
 
-  test('hears nothing more once the token is revoked', async () => {
+  test('sends nothing after its token is revoked', async () => {
     await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
     const headers = rest.backend.addToken('given', 'read');
     const follower = await Follower.of(rest, '', headers);
@@ -127,7 +127,7 @@ describe('who follows events', () => {
     assert.equal((await rest.call('GET', '/events', undefined, headers)).status, 401);
   });
 
-  test('leaves room for others, and gives its place back', async () => {
+  test('is limited per caller, and frees its slot when it closes', async () => {
     await using rest = await startRest({ maxEventStreams: 5 }, undefined, { trusts: nobodyTrusted });
     const callers = ['a', 'b', 'c'].map((name) => rest.backend.addToken(name, 'read'));
     const follow = async (caller: number) => (await Follower.of(rest, '', callers[caller])).response;
@@ -142,7 +142,7 @@ describe('who follows events', () => {
   });
 });
 
-test('a silent stream is kept open, and says how far it has come whatever its filter leaves out', async () => {
+test('an idle event stream gets heartbeats that advance its position past filtered events', async () => {
   const backend = new FakeBackend();
   const clock = new FakeClock();
   const controller = new AbortController();
@@ -165,7 +165,7 @@ test('a silent stream is kept open, and says how far it has come whatever its fi
   assert.equal((await last).done, true);
 });
 
-test('a node that was removed tells what it has heard, says why no more comes, and ends the stream', async () => {
+test('a removed node sends its remaining events and the reason, then ends the stream', async () => {
   const backend = new FakeBackend();
   await using rest = await startRest({}, backend);
   const follower = await Follower.of(rest);
@@ -183,7 +183,7 @@ test('a node that was removed tells what it has heard, says why no more comes, a
   await until(() => again.ended, 'the end of another');
 });
 
-test('an id that the log never came to is told from one that a node has yet to come to', async () => {
+test('an event id from another log is distinguished from one that the node has not reached yet', async () => {
   const backend = new FakeBackend();
   const clock = new FakeClock();
   queue(backend, 'r1');

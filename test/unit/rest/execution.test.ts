@@ -10,7 +10,7 @@ const body = { command: 'python3 -u', task_id: 't1', input_size: 1024 };
 const RUN = '/controller/task/run';
 const BENCHMARK = '/controller/task/benchmark';
 
-test('a run answers with the fields of the seed, ours, and the mode', async () => {
+test('a run response has the fields of the original API, the added fields and the mode', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', RUN, body);
   assert.equal(reply.status, 200);
@@ -74,7 +74,7 @@ test('a run answers with the fields of the seed, ours, and the mode', async () =
   ]);
 });
 
-test('what the counters said of a run is told under their names', async () => {
+test('a run response includes its cache counters', async () => {
   await using rest = await startRest();
   const occupancyBytes = { last: 1, peak: 3, mean: 2 };
   const cacheUse = {
@@ -97,7 +97,7 @@ test('what the counters said of a run is told under their names', async () => {
   });
 });
 
-test('who prefers to hear soon is told which run it is, once he has waited', async () => {
+test('Prefer: respond-async returns the run id once the requested wait has passed', async () => {
   await using rest = await startRest();
   const waits: (number | null)[] = [];
   const view = { run: queuedRun('r1'), stdout: null, stderr: null };
@@ -118,7 +118,7 @@ test('who prefers to hear soon is told which run it is, once he has waited', asy
   assert.deepEqual([first?.unmeasured, second?.unmeasured], [true, undefined]);
 });
 
-test('what is run belongs to the trace of its request', async () => {
+test('a run inherits the trace context of its request', async () => {
   await using rest = await startRest();
   const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
   await rest.call('POST', RUN, body, { traceparent });
@@ -131,7 +131,7 @@ test('what is run belongs to the trace of its request', async () => {
   );
 });
 
-test('a task that was never benchmarked gives exactly the message of the seed', async () => {
+test('running a task that was never benchmarked returns the exact message of the original API', async () => {
   await using rest = await startRest();
   rest.backend.onRun = async () => succeed({ mode: 'INOP' });
   const reply = await rest.call('POST', RUN, body);
@@ -143,7 +143,7 @@ test('a task that was never benchmarked gives exactly the message of the seed', 
   );
 });
 
-test('a run that was lost before it had a result is told as it is', async () => {
+test('a run that was lost without a result is reported as lost', async () => {
   await using rest = await startRest();
   const lost = aRun('r9', {
     state: 'lost',
@@ -163,7 +163,7 @@ test('a run that was lost before it had a result is told as it is', async () => 
   );
 });
 
-test('a benchmark answers exactly as the seed does', async () => {
+test('a benchmark response matches the original API exactly', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', BENCHMARK, body);
   assert.equal(reply.status, 200);
@@ -173,7 +173,7 @@ test('a benchmark answers exactly as the seed does', async () => {
   );
 });
 
-test('a benchmark is told the profiler; auto when none is named', async () => {
+test('the requested profiler is passed to the benchmark, and defaults to auto', async () => {
   await using rest = await startRest();
   for (const profiler of ['auto', 'resctrl', 'cachegrind', 'wallclock'])
     assert.equal((await rest.call('POST', BENCHMARK, { ...body, profiler })).status, 200);
@@ -185,7 +185,7 @@ test('a benchmark is told the profiler; auto when none is named', async () => {
   assert.match(String(refused.json.message), /"profiler" must be auto, resctrl, cachegrind or wallclock/);
 });
 
-test('a benchmark is told how many executions it may take; none says as many as it needs', async () => {
+test('the execution limit is passed to the benchmark, and defaults to no limit', async () => {
   await using rest = await startRest();
   for (const executions of [2, 48, undefined])
     assert.equal((await rest.call('POST', BENCHMARK, { ...body, executions })).status, 200);
@@ -195,7 +195,7 @@ test('a benchmark is told how many executions it may take; none says as many as 
     assert.equal((await rest.call('POST', BENCHMARK, { ...body, executions })).status, 400);
 });
 
-test('how much slower a run may be is a number from 1 to 100, for run and submit', async () => {
+test('run and submit accept a max_slowdown from 1 to 100', async () => {
   await using rest = await startRest();
   const submission = { function_name: 'f' };
   for (const max_slowdown of [1, 1.2, 100]) {
@@ -222,7 +222,7 @@ test('how much slower a run may be is a number from 1 to 100, for run and submit
   }
 });
 
-test('a run shows why it got so many ways', async () => {
+test('a run response explains its number of ways', async () => {
   await using rest = await startRest();
   const choice = {
     needed: 3,
@@ -254,7 +254,7 @@ test('a run shows why it got so many ways', async () => {
   assert.deepEqual(result.choice, shown);
 });
 
-test('a measured run shows what was measured', async () => {
+test('a profiling run includes its measurement', async () => {
   await using rest = await startRest();
   const counts = { cycles: 1234, iRefs: 1000, l1Misses: 3, llMisses: 2 };
   const measured = aRun('m1', {
@@ -268,7 +268,7 @@ test('a measured run shows what was measured', async () => {
   assert.deepEqual(json.measurement, expected);
 });
 
-test('old clients: the input size as digits, unknown keys, curl -d without a content type', async () => {
+test('requests of old clients work: input size as a string, unknown keys, and no content type', async () => {
   await using rest = await startRest();
   const odd = { ...body, input_size: '2048', colour: 'blue', time_limit_seconds: 1.5 };
   assert.equal((await rest.call('POST', RUN, odd)).status, 200);
@@ -314,7 +314,7 @@ const bad: readonly [string, unknown, RegExp][] = [
 ];
 
 for (const path of [RUN, BENCHMARK]) {
-  test(`bad input to ${path} is refused with a sentence and reaches nobody`, async () => {
+  test(`invalid input to ${path} is refused with an explanation and never reaches the backend`, async () => {
     await using rest = await startRest();
     for (const [what, input, message] of bad) {
       const headers = typeof input === 'string' ? { 'content-type': 'application/json' } : {};
@@ -354,7 +354,7 @@ const refusals: readonly [ApiFailure['code'], number][] = [
   ['NO_MASTER', 503],
   ['UNAVAILABLE', 503],
 ];
-test('each refusal of the backend has its status, and Retry-After where trying again helps', async () => {
+test('each backend failure maps to its status, with Retry-After if a retry can help', async () => {
   await using rest = await startRest();
   for (const [code, status] of refusals) {
     rest.backend.onRun = async () => fail({ code, message: `because of ${code}`, retryAfterSeconds: 2.2 });
@@ -394,7 +394,7 @@ test('the Idempotency-Key is checked and passed on', async () => {
   }
 });
 
-test('a client that hangs up aborts the wait for its run', async () => {
+test('a client disconnect aborts the wait for its run', async () => {
   await using rest = await startRest();
   rest.backend.onRun = () => new Promise(() => {});
   const controller = new AbortController();
@@ -410,7 +410,7 @@ test('a client that hangs up aborts the wait for its run', async () => {
   await until(() => rest.backend.aborted.includes('run'), 'the abort');
 });
 
-test('the time of a benchmark is the mean with the most ways', async () => {
+test('a benchmark reports the mean time of the point with the most ways', async () => {
   await using rest = await startRest();
   const times: readonly [number, string][] = [
     [0, '0us'],
@@ -437,7 +437,7 @@ test('the time of a benchmark is the mean with the most ways', async () => {
   }
 });
 
-test('output that is no text is told whole beside its text, and a letter that was cut is text', async () => {
+test('binary output is also returned in base64, but text truncated inside a character is not', async () => {
   await using rest = await startRest();
   const run = aRun('b1');
   const result = run.result && {

@@ -10,7 +10,7 @@ const RUN = '/controller/task/run';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
-test('the master is lost before it answers: the next one is asked with the same key, the client sees one answer', async () => {
+test('if the master is lost before it responds, the request is resent to the next one with the same key', async () => {
   await using first = await startRest();
   await using second = await startRest();
   await using follower = await startRest();
@@ -33,7 +33,7 @@ test('the master is lost before it answers: the next one is asked with the same 
   assert.deepEqual(keys[1], keys[0]);
 });
 
-test('a key that the client chose is kept', async () => {
+test('forwarding preserves the idempotency key of the client', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -41,7 +41,7 @@ test('a key that the client chose is kept', async () => {
   assert.equal(master.backend.runRequests[0]?.idempotencyKey, 'mine');
 });
 
-test('the master falls silent: when another is elected, that one is asked', async () => {
+test('a request to an unresponsive master is resent when another is elected', async () => {
   await using silent = await startRest();
   await using next = await startRest();
   await using follower = await startRest();
@@ -53,7 +53,7 @@ test('the master falls silent: when another is elected, that one is asked', asyn
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
 
-test('the master does not even open a stream: the next one is asked, whatever the request', async () => {
+test('any request is resent to the next master if no stream to the old one opened', async () => {
   await using next = await startRest();
   await using follower = await startRest();
   let opened = 0;
@@ -74,7 +74,7 @@ test('the master does not even open a stream: the next one is asked, whatever th
   assert.equal(next.backend.uploads[0]?.bytes, 8);
 });
 
-test('the stream to the master breaks before anything is sent on it: the next one is asked', async () => {
+test('a request is resent to the next master if its stream breaks before anything is sent', async () => {
   await using next = await startRest();
   await using follower = await startRest();
   let opened = 0;
@@ -95,7 +95,7 @@ test('the stream to the master breaks before anything is sent on it: the next on
   assert.equal((await pending).status, 200);
 });
 
-test('this node itself becomes master: the kept request is served here, with its key', async () => {
+test('a node that becomes master serves its pending forwarded request itself, with the same key', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
@@ -111,7 +111,7 @@ test('this node itself becomes master: the kept request is served here, with its
   assert.deepEqual(follower.backend.runRequests, first.backend.runRequests);
 });
 
-test('this node stops being master in the middle: the next one is asked with the same key', async () => {
+test('a master that is deposed during a request resends it to its successor with the same key', async () => {
   await using next = await startRest();
   await using old = await startRest({ electionGraceMs: 5_000 });
   const keys: unknown[] = [];
@@ -136,7 +136,7 @@ test('this node stops being master in the middle: the next one is asked with the
   assert.deepEqual(keys.slice(2), ['mine', 'mine']);
 });
 
-test('a master that was deposed meanwhile: the request goes to its successor', async () => {
+test('a request forwarded to a deposed master is resent to its successor', async () => {
   await using deposed = await startRest();
   await using next = await startRest();
   await using follower = await startRest();
@@ -159,7 +159,7 @@ test('a master that was deposed meanwhile: the request goes to its successor', a
   assert.equal(again.headers['fsched-not-master'], undefined);
 });
 
-test('a master that finds out that it was deposed reads nothing from its tables', async () => {
+test('a master that discovers it was deposed does not serve reads from its state', async () => {
   await using deposed = await startRest();
   await using next = await startRest();
   deposed.backend.leadsNow = async () => {
@@ -178,7 +178,7 @@ test('a master that finds out that it was deposed reads nothing from its tables'
   assert.equal((await deposed.call('GET', '/healthz')).status, 200, 'of itself it may speak');
 });
 
-test('no next master in time: 503 with Retry-After', async () => {
+test('a request gets 503 with Retry-After if no master is elected in time', async () => {
   await using first = await startRest();
   await using follower = await startRest({ masterWaitMs: 40 });
   const old = other(first);
@@ -192,7 +192,7 @@ test('no next master in time: 503 with Retry-After', async () => {
   assert.deepEqual([reply.status, reply.json.code, reply.headers['retry-after']], [503, 'NO_MASTER', '1']);
 });
 
-test('a request that may not be repeated is answered 503 when the master is lost', async () => {
+test('a non-repeatable request gets 503 when the master is lost', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
@@ -208,7 +208,7 @@ test('a request that may not be repeated is answered 503 when the master is lost
   assert.equal(first.backend.uploads.length, 1);
 });
 
-test('the master is lost in the middle of its answer: the connection breaks, the answer does not end as if whole', async () => {
+test('losing the master during a response breaks the connection instead of ending the body', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
@@ -223,7 +223,7 @@ test('the master is lost in the middle of its answer: the connection breaks, the
   await assert.rejects(reader.read());
 });
 
-test('two nodes that believe in each other do not send a request in circles', async () => {
+test('two nodes that consider each other the master do not forward a request in a loop', async () => {
   await using one = await startRest({ masterWaitMs: 40 });
   await using two = await startRest({ masterWaitMs: 40 });
   one.backend.authorityNow = other(two, 'two');
@@ -237,7 +237,7 @@ test('two nodes that believe in each other do not send a request in circles', as
   assert.equal(back.streams.length, 0);
 });
 
-test('the wait for the next master begins when the master is lost, however long it was at work', async () => {
+test('the wait for the next master starts when the old one is lost, however long the request had run', async () => {
   await using first = await startRest();
   await using second = await startRest();
   const masterWaitMs = 60_000;
@@ -258,7 +258,7 @@ test('the wait for the next master begins when the master is lost, however long 
   assert.equal((await pending).headers['fsched-served-by'], 'new');
 });
 
-test('who waits for the next master asks it as soon as it is known', async () => {
+test('a waiting request is sent as soon as the next master is known', async () => {
   // With these delays, a retry by timer would never happen within the test.
   await using follower = await startRest({ masterRetryMs: 3_600_000, masterWaitMs: 3_600_000 });
   await using deposed = await startRest();
@@ -276,7 +276,7 @@ test('who waits for the next master asks it as soon as it is known', async () =>
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
 
-test('what comes in while a master is elected waits for it, and is refused at once when that takes long', async () => {
+test('requests wait during a short election, and fail immediately during a long one', async () => {
   const electionGraceMs = 60_000;
   let skippedMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };

@@ -13,7 +13,7 @@ const NEW = '/controller/task/new';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
-test('a node that is not master answers as the master would, and says who did', async () => {
+test('a follower relays the response of the master and names it in a header', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -44,7 +44,7 @@ test('a node that is not master answers as the master would, and says who did', 
   );
 });
 
-test('the streams to the master are closed after each answer', async () => {
+test('the stream to the master is closed after each response', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   const authority = other(master);
@@ -100,7 +100,7 @@ async function settles(count: () => number): Promise<number> {
   return last;
 }
 
-test('50 MiB up through a follower: streamed with back-pressure, never held', async () => {
+test('a 50 MiB upload through a follower is streamed with back-pressure', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -137,7 +137,7 @@ test('50 MiB up through a follower: streamed with back-pressure, never held', as
   assert.equal(hash.digest('hex'), state.sha256);
 });
 
-test('50 MiB down through a follower: streamed with back-pressure, never held', async () => {
+test('a 50 MiB download through a follower is streamed with back-pressure', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -166,7 +166,7 @@ test('50 MiB down through a follower: streamed with back-pressure, never held', 
   assert.equal(received, total);
 });
 
-test('a follower of output sees the first byte through a member at once', async () => {
+test('followed output is relayed through a member without buffering', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -180,7 +180,7 @@ test('a follower of output sees the first byte through a member at once', async 
   assert.equal((await reader.read()).done, true);
 });
 
-test('a client that hangs up is felt by the master', async () => {
+test('a client disconnect reaches the master', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -198,7 +198,7 @@ test('a client that hangs up is felt by the master', async () => {
   await until(() => master.backend.aborted.includes('run'), 'the abort at the master');
 });
 
-test('a client that hangs up in the middle of an upload leaves nothing at the master', async () => {
+test('an upload that the client aborts leaves nothing on the master', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -221,7 +221,7 @@ test("the master's early refusal of a large upload reaches the client", async ()
   assert.equal((await follower.call('GET', '/tasks')).status, 200);
 });
 
-test('an answer that needs no body is not kept back until the body comes', async () => {
+test('an early response is relayed without waiting for the request body', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -229,7 +229,7 @@ test('an answer that needs no body is not kept back until the body comes', async
   assert.match(await sendRaw(follower.port, head, /no file specified/), /^HTTP\/1\.1 400 /);
 });
 
-test('hop-by-hop headers stay on their hop', async () => {
+test('hop-by-hop headers are not forwarded', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   const authority = other(master);
@@ -256,7 +256,7 @@ test('hop-by-hop headers stay on their hop', async () => {
   assert.doesNotMatch(sent, /x-private|te: trailers|keep-alive: 5/i);
 });
 
-test('headers named as what every object has are passed on, and leave no stream open', async () => {
+test('headers named like Object.prototype members are forwarded and leak no stream', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   const authority = other(master);

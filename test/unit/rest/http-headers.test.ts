@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { endToEndHeaders, loggable } from '../../../node/rest/http-headers.ts';
 import { startRest, until } from './harness.ts';
 
-test('what may be a token is in no line of the log', () => {
+test('anything that looks like a token is redacted from logged URLs', () => {
   for (const [url, shown] of [
     ['/tasks', '/tasks'],
     ['/runs?state=running&limit=5', '/runs?state=running&limit=5'],
@@ -21,7 +21,7 @@ test('what may be a token is in no line of the log', () => {
 });
 
 // The first URL fills the server's header limit. A backtracking implementation would take minutes.
-test('a stranger who writes a long URL gets no time for it', { timeout: 60_000 }, () => {
+test('redacting a very long URL does not take quadratic time', { timeout: 60_000 }, () => {
   const url = `/${'?'.repeat(8000)}${'token'.repeat(1500)}`;
   assert.equal(loggable(url), url);
   const huge = `/?${'?token'.repeat(200_000)}`;
@@ -30,14 +30,14 @@ test('a stranger who writes a long URL gets no time for it', { timeout: 60_000 }
 });
 
 // An implementation that scans ahead from each space would take hours.
-test('a list of headers for one hop with many spaces takes no time', { timeout: 60_000 }, () => {
+test('parsing a Connection header with many spaces does not take quadratic time', { timeout: 60_000 }, () => {
   const spaces = ' '.repeat(4_000_000);
   const connection = `x${spaces}y ,${spaces}Hop${spaces}`;
   const message = { rawHeaders: ['Connection', connection, 'hop', '1'], headers: { connection } };
   assert.deepEqual(endToEndHeaders(message as unknown as IncomingMessage, []), {});
 });
 
-test('an answer that can not be handed on ends the request, and not the node', async () => {
+test('a response that cannot be relayed fails the request without crashing the node', async () => {
   await using follower = await startRest();
   const streams: Duplex[] = [];
   const open = async () => {

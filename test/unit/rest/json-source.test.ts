@@ -9,7 +9,7 @@ const json = fc
   .map(([value, space]) => JSON.stringify(value, null, space));
 const space = fc.constantFrom('', ' ', '\r\n', '\t ');
 
-test('a member of an object is found as JSON.parse finds it, the last of its name', () => {
+test('an object member is found as JSON.parse finds it, so the last duplicate wins', () => {
   const key = fc.oneof(fc.constantFrom('a', '__proto__', 'b"', '\\'), fc.string());
   const members = fc.array(fc.tuple(key, json, space), { maxLength: 6 });
   fc.assert(
@@ -23,7 +23,7 @@ test('a member of an object is found as JSON.parse finds it, the last of its nam
   );
 });
 
-test('the elements of an array are told apart', () => {
+test('an array is split into the source text of its elements', () => {
   fc.assert(
     fc.property(fc.array(json, { maxLength: 6 }), space, (values, gap) => {
       const text = `${gap}[${gap}${values.join(`${gap},${gap}`)}${gap}]${gap}`;

@@ -207,7 +207,7 @@ test('after a rollback, a queued request is checked against the earlier version'
   assert.equal((await requestUrl(rest.urlOf('open'))).status, 401);
 });
 
-test('every front end says which cache a call had, and a function cannot forge it', async () => {
+test('every front end reports the cache of a call, and a function cannot forge it', async () => {
   const value = Buffer.from('{"statusCode": 200, "headers": {"fsched-cache": "forged"}}');
   const caches = [
     [

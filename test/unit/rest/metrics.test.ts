@@ -12,7 +12,7 @@ const MONITORING = join(import.meta.dirname, '../../../docs/monitoring');
 
 const scrape = async (rest: Rest): Promise<string> => (await rest.call('GET', '/metrics')).text;
 
-test('metrics: the node, the cluster on the master only, requests by route', async () => {
+test('metrics cover the node, requests by route, and the cluster only on the master', async () => {
   await using rest = await startRest();
   await rest.call('GET', '/runs/r1');
   const text = (await rest.call('GET', '/metrics')).text;
@@ -41,7 +41,7 @@ test('metrics: the node, the cluster on the master only, requests by route', asy
   assert.doesNotMatch(follower, /^fsched_(queued_runs|free_ways\S*) \d/m);
 });
 
-test('runs are counted by how they ended, with their time, their wait and their attempts', async () => {
+test('run metrics count final states, durations, waits and attempts', async () => {
   await using rest = await startRest();
   const { backend } = rest;
   assert.match(await scrape(rest), /^fsched_runs_ended_total\{purpose="run",state="lost"\} 0$/m);
@@ -95,7 +95,7 @@ function lint(text: string): readonly string[] {
   );
 }
 
-test('metrics are named as Prometheus has it', async () => {
+test('metric names follow the Prometheus conventions', async () => {
   await using rest = await startRest();
   // These released names predate the naming rules.
   const aliases = /^.*\b(fsched_info|nodejs_active_\w+_total)\b.*\n/gm;
@@ -105,7 +105,7 @@ test('metrics are named as Prometheus has it', async () => {
   if (judged.error === undefined) assert.equal(judged.stdout + judged.stderr, '');
 });
 
-test('the dashboard and the alerts ask for metrics that there are', async () => {
+test('the Grafana dashboard and the alerts use only metrics that exist', async () => {
   await using rest = await startRest();
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
@@ -126,7 +126,7 @@ test('the dashboard and the alerts ask for metrics that there are', async () => 
   if (judged.error === undefined) assert.equal(judged.status, 0, judged.stderr);
 });
 
-test('direct calls are counted by the cache that they had, the same in every scrape', async () => {
+test('direct calls are counted by their cache allocation, and scraping does not change the counts', async () => {
   await using rest = await startRest();
   const task = { ...aTask('t'), name: 'f' };
   for (const ways of [4, 6, 6]) {

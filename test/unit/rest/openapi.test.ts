@@ -51,7 +51,7 @@ const operations = (document: Document) =>
 
 const routes = Object.keys(SCOPE_OF);
 
-test('the document covers every route', async () => {
+test('the OpenAPI document covers every route', async () => {
   await using rest = await startRest();
   const document = await load(rest);
   const documented = operations(document).map(({ method, path }) => `${method} ${path}`);
@@ -100,7 +100,7 @@ test('the document is a well-formed OpenAPI 3.1 document', async () => {
   }
 });
 
-test('the document passes a linter', async () => {
+test('the OpenAPI document passes a linter', async () => {
   await using rest = await startRest();
   const { text: source } = await rest.call('GET', '/openapi.json');
   const config = await createConfig({ extends: ['recommended-strict'] });
@@ -111,7 +111,7 @@ test('the document passes a linter', async () => {
   );
 });
 
-test('what is sent and answered as JSON has a name in the document', async () => {
+test('every JSON request and response schema is a named component', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');
   for (const { path, method, operation } of operations(json as unknown as Document))
@@ -125,7 +125,7 @@ test('what is sent and answered as JSON has a name in the document', async () =>
     }
 });
 
-test('a request that can be repeated safely tells the header that makes it so', async () => {
+test('repeatable routes document the Idempotency-Key header', async () => {
   await using rest = await startRest();
   const told = operations(await load(rest)).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),
@@ -176,7 +176,7 @@ test('every example in the document fits its schema', async () => {
   assert.ok(checked > 100, String(checked));
 });
 
-test('what the server answers fits what the document promises', async () => {
+test('responses match their documented schemas', async () => {
   await using rest = await startRest();
   const document = await load(rest);
   const run = { command: 'x', task_id: 't1', input_size: 1 };

@@ -4,7 +4,7 @@ import { fail } from '../../../protocols/schema/outcome.ts';
 import { NOW } from './fixtures.ts';
 import { other, startRest } from './harness.ts';
 
-test('the model: what is in use, its versions, who holds which, what was dropped', async () => {
+test('the model endpoint lists the current version, all versions, their nodes and dropped models', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/predictor/model');
   const { versions, dropped, ...more } = json as { versions: { version: number }[]; dropped: object[] };
@@ -41,7 +41,7 @@ test('the model: what is in use, its versions, who holds which, what was dropped
   assert.deepEqual(dropped, [{ ...origin, base: 3, trained_at: new Date(5_000).toISOString() }]);
 });
 
-test('select: a version that is known; 404 and 400 with a sentence', async () => {
+test('selecting a model accepts a known version, and returns 404 or 400 otherwise', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', '/predictor/model/select', { version: 0 });
   assert.deepEqual(
@@ -65,7 +65,7 @@ test('select: a version that is known; 404 and 400 with a sentence', async () =>
   }
 });
 
-test('train: 202 with what it learns from, 409 with the reason', async () => {
+test('training returns 202 with a summary of its data, or 409 with the reason', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', '/predictor/model/train');
   assert.equal(reply.status, 202);
@@ -79,7 +79,7 @@ test('train: 202 with what it learns from, 409 with the reason', async () => {
   );
 });
 
-test('explain: points, curve, band, choice', async () => {
+test('an explanation has the measured points, curve, uncertainty band and choice', async () => {
   await using rest = await startRest();
   const reply = await rest.call('GET', '/predictor/explain?task_id=t1&input_size=1024&max_slowdown=1.2');
   assert.equal(reply.status, 200);
@@ -131,7 +131,7 @@ test('explain: points, curve, band, choice', async () => {
   assert.deepEqual(rest.backend.explainRequests.at(-1), byName);
 });
 
-test('explain as a picture, also through another node', async () => {
+test('an explanation is available as SVG, also through a follower', async () => {
   await using rest = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(rest);
@@ -144,7 +144,7 @@ test('explain as a picture, also through another node', async () => {
   }
 });
 
-test('explain refuses what makes no question', async () => {
+test('explain refuses missing or invalid parameters', async () => {
   await using rest = await startRest();
   for (const query of [
     'input_size=1',

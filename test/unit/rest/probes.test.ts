@@ -5,7 +5,7 @@ import { nobody, nobodyTrusted, other, startRest, until } from './harness.ts';
 
 const startForStrangers = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
 
-test('a node is alive whatever its state, and ready while it should be sent requests', async () => {
+test('a node is live in any state, and ready only while it should get traffic', async () => {
   await using rest = await startForStrangers();
   const { backend } = rest;
   const ask = async (path: string) => {
@@ -26,7 +26,7 @@ test('a node is alive whatever its state, and ready while it should be sent requ
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, noMaster, '1']]);
 });
 
-test('a probe is answered whatever it sends along, and as often as it asks', async () => {
+test('probes ignore their headers and are not rate-limited', async () => {
   await using rest = await startForStrangers({ rateLimit: 1 });
   for (const path of ['/livez', '/readyz/'])
     for (const headers of [
@@ -38,7 +38,7 @@ test('a probe is answered whatever it sends along, and as often as it asks', asy
       assert.equal((await rest.call('GET', path, undefined, headers)).status, 200, JSON.stringify(headers));
 });
 
-test('an election that is over within a moment makes no node unready', async () => {
+test('a short election does not make a node unready', async () => {
   await using rest = await startForStrangers({ electionGraceMs: 600_000 });
   await using master = await startRest();
   rest.backend.authorityNow = nobody;
@@ -49,7 +49,7 @@ test('an election that is over within a moment makes no node unready', async () 
   assert.equal((await answer).status, 200);
 });
 
-test('HEAD is answered as GET is, without a body, also for what has no end', async () => {
+test('HEAD behaves like GET without a body, even for endless streams', async () => {
   await using master = await startRest();
   await using rest = await startRest();
   rest.backend.authorityNow = other(master);
@@ -69,7 +69,7 @@ test('HEAD is answered as GET is, without a body, also for what has no end', asy
   }
 });
 
-test('a slash at the end of a path makes no difference', async () => {
+test('a trailing slash in a path is ignored', async () => {
   await using rest = await startRest();
   for (const path of ['/runs', '/tasks/t1', '/healthz'])
     assert.equal((await rest.call('GET', `${path}/`)).text, (await rest.call('GET', path)).text, path);

@@ -15,8 +15,8 @@ async function statuses(rest: Rest, times: number, headers = {}, path = '/tasks'
 }
 const times = (count: number, status: number) => Array<number>(count).fill(status);
 
-describe('how often callers may ask', () => {
-  test('a flood with one token is refused with a time to wait, and hurts no other token', async () => {
+describe('rate limits', () => {
+  test('a flood with one token gets 429 with Retry-After and does not affect other tokens', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const [greedy, modest] = [
       rest.backend.addToken('a'.repeat(32), 'read'),
@@ -30,7 +30,7 @@ describe('how often callers may ask', () => {
     assert.deepEqual(await statuses(rest, MOST, modest), times(MOST, 200));
   });
 
-  test('who asks too much else still sees how the node is', async () => {
+  test('a caller over its limit can still reach the monitoring routes', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const greedy = rest.backend.addToken('a'.repeat(32), 'read');
     await statuses(rest, MOST + 1, greedy);
@@ -38,7 +38,7 @@ describe('how often callers may ask', () => {
     assert.equal((await rest.call('GET', '/healthz', undefined, greedy)).status, 429, 'which is counted too');
   });
 
-  test('a flood of strangers behind a proxy does not keep the proxy from seeing that the node is well', async () => {
+  test('an anonymous flood behind a proxy does not fail its health checks', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     assert.deepEqual(await statuses(rest, 3 * MOST, {}, '/healthz'), times(3 * MOST, 200));
     const wrong = { authorization: `Bearer ${'x'.repeat(20)}` };
@@ -47,7 +47,7 @@ describe('how often callers may ask', () => {
     assert.deepEqual((await statuses(rest, MOST + 1, {}, '/openapi.json')).at(-1), 429);
   });
 
-  test('strangers and wrong tokens are counted by their address, and lock nobody out', async () => {
+  test('anonymous requests and invalid tokens are counted by address and do not block valid tokens', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const guess = (index: number) => ({ authorization: `Bearer ${'x'.repeat(20)}${index}` });
     const heard: number[] = [];
@@ -59,7 +59,7 @@ describe('how often callers may ask', () => {
     assert.deepEqual(await statuses(rest, MOST, right), times(MOST, 200), 'from the same address');
   });
 
-  test('a wrong token is counted before it is waited for, and once', async () => {
+  test('an unknown token is counted once, before the node waits for it to replicate', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     let waited = 0;
     rest.backend.bearer = async (_token, mayWait) => {
@@ -72,20 +72,20 @@ describe('how often callers may ask', () => {
     assert.equal(waited, MOST);
   });
 
-  test('a token that may hold but can not be waited for is not called wrong', async () => {
+  test('a token that cannot be verified yet is not reported as invalid', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     rest.backend.authenticator.set('new', fail('UNDECIDED'));
     const reply = await rest.call('GET', '/tasks', undefined, { authorization: 'Bearer new' });
     assert.deepEqual([reply.status, reply.headers['retry-after']], [503, '1']);
   });
 
-  test('what is not there is counted as well', async () => {
+  test('requests for unknown paths are counted too', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const token = rest.backend.addToken('a'.repeat(32), 'read');
     assert.deepEqual(await statuses(rest, MOST + 1, token, '/nowhere'), [...times(MOST, 404), 429]);
   });
 
-  test('what is no path, or too long an id, is answered to whom is known only, counted and measured', async () => {
+  test('malformed paths and overlong ids are authenticated, rate-limited and measured', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const tokens = ['a', 'b', 'c'].map((letter) => rest.backend.addToken(letter.repeat(32), 'read'));
     for (const [path, index, status] of [
@@ -99,7 +99,7 @@ describe('how often callers may ask', () => {
     assert.match(text, /request_duration_seconds_count\{method="GET",route="unknown",status="400"\} 5/);
   });
 
-  test('trusted users of the machine may ask as often as they like, and everybody with none', async () => {
+  test('trusted local users are exempt, and a null limit exempts everyone', async () => {
     await using rest = await startRest(FEW);
     assert.deepEqual(await statuses(rest, 3 * MOST), times(3 * MOST, 200));
     await using free = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
@@ -108,7 +108,7 @@ describe('how often callers may ask', () => {
   });
 });
 
-test('the limit may change while it serves', async () => {
+test('the limit can be changed while the server runs', async () => {
   await using rest = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
   const token = rest.backend.addToken('a'.repeat(32), 'read');
   rest.server.limitRate(FEW.rateLimit);
@@ -117,8 +117,8 @@ test('the limit may change while it serves', async () => {
   assert.deepEqual(await statuses(rest, 1, token), [200]);
 });
 
-describe('over the mesh', () => {
-  test('a request is counted for its caller where it came in, not again at the master', async () => {
+describe('rate limits of forwarded requests', () => {
+  test('a request counts against its caller at the entry node, and not again at the master', async () => {
     await using master = await startRest(FEW);
     const backend = new FakeBackend();
     await using node = await startRest({ rateLimit: null }, backend, { trusts: nobodyTrusted });
@@ -128,7 +128,7 @@ describe('over the mesh', () => {
     assert.deepEqual(await statuses(node, 2 * MOST, token), times(2 * MOST, 200));
   });
 
-  test('a member that floods is refused in the end, whatever tokens it shows', async () => {
+  test('a flooding member is eventually refused, whichever tokens it forwards', async () => {
     await using master = await startRest(FEW);
     const backend = new FakeBackend();
     await using node = await startRest({ rateLimit: null }, backend, { trusts: nobodyTrusted });

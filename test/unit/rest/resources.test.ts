@@ -6,7 +6,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { aTask, NOW } from './fixtures.ts';
 import { startRest, until } from './harness.ts';
 
-test('tasks: newest first; one with its profiles; 404 with a sentence', async () => {
+test('tasks are listed newest first, one task includes its profiles, and an unknown id gets 404', async () => {
   await using rest = await startRest();
   const list = await rest.call('GET', '/tasks');
   assert.deepEqual(
@@ -77,14 +77,14 @@ test('tasks: newest first; one with its profiles; 404 with a sentence', async ()
   assert.deepEqual([long.status, long.json.message], [404, 'not found: the id in the path is too long']);
 });
 
-test('tasks: without a limit, the list is complete', async () => {
+test('without a limit, the task list is complete', async () => {
   await using rest = await startRest();
   rest.backend.stateStore.tasks = Array.from({ length: 1001 }, (_, at) => aTask(`t${at}`, NOW + at));
   const { json } = await rest.call('GET', '/tasks');
   assert.deepEqual([(json.tasks as unknown[]).length, json.total, json.next], [1001, 1001, null]);
 });
 
-test('tasks: pages follow each other, also where the last task of one is gone', async () => {
+test('task pages continue correctly even if the last task of a page was deleted', async () => {
   await using rest = await startRest();
   const { stateStore } = rest.backend;
   stateStore.tasks = ['a', 'b', 'c', 'd', 'e'].map((id, at) => aTask(id, NOW + at));
@@ -102,7 +102,7 @@ test('tasks: pages follow each other, also where the last task of one is gone', 
   assert.equal((await rest.call('GET', '/tasks?cursor=b')).status, 400);
 });
 
-test('the runs that a function may have are set and set free', async () => {
+test('the concurrency limit of a function can be set and removed', async () => {
   await using rest = await startRest();
   const put = async (max_running: unknown, id = 't1') => {
     const { status, json } = await rest.call('PUT', `/tasks/${id}/limits`, { max_running });
@@ -114,7 +114,7 @@ test('the runs that a function may have are set and set free', async () => {
   assert.deepEqual([action, subject], ['PUT /tasks/:task_id/limits', 't1']);
 });
 
-test('a task is deleted, with its runs only by force; the audit trail is told', async () => {
+test('deleting a task with unfinished runs needs force, and deletion is audited', async () => {
   await using rest = await startRest();
   const left = () => rest.backend.stateStore.tasks.map(({ id }) => id);
   const refused = await rest.call('DELETE', '/tasks/t1');
@@ -129,7 +129,7 @@ test('a task is deleted, with its runs only by force; the audit trail is told', 
   assert.deepEqual([action, subject], ['DELETE /tasks/:task_id', 't1']);
 });
 
-test('runs: list with filters', async () => {
+test('the run list applies its filters', async () => {
   await using rest = await startRest();
   const reply = await rest.call('GET', '/runs?state=queued&task_id=t1&limit=7');
   assert.equal(reply.status, 200);
@@ -198,7 +198,7 @@ test('runs: list with filters', async () => {
   }
 });
 
-test('runs: the next page begins where the last one ended', async () => {
+test('the next page of runs starts where the previous one ended', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/runs');
   assert.equal((await rest.call('GET', `/runs?cursor=${json.next}`)).status, 200);
@@ -215,7 +215,7 @@ test('a run has its result once it has ended', async () => {
   assert.equal((await rest.call('GET', '/runs/nope')).status, 404);
 });
 
-test('cancel: 200 with the run, 404, 409', async () => {
+test('cancelling returns the run, or 404 or 409', async () => {
   await using rest = await startRest();
   const reply = await rest.call('DELETE', '/runs/q1');
   assert.deepEqual([reply.status, reply.json.state], [200, 'cancelled']);
@@ -224,7 +224,7 @@ test('cancel: 200 with the run, 404, 409', async () => {
   assert.deepEqual([ended.status, ended.json.code], [409, 'CONFLICT']);
 });
 
-test('output gives the bytes untouched; unknown runs and streams are refused', async () => {
+test('output is returned byte for byte, and unknown runs and streams are refused', async () => {
   await using rest = await startRest();
   const asked: unknown[] = [];
   const original = rest.backend.onOutput;
@@ -256,7 +256,7 @@ test('follow sends headers at once and bytes as they come, and ends with the run
   assert.equal((await reader.read()).done, true);
 });
 
-test('a follower that hangs up is told to the backend and its stream is destroyed', async () => {
+test('a client that stops following output aborts the backend request and destroys its stream', async () => {
   await using rest = await startRest();
   const program = new PassThrough();
   rest.backend.onOutput = async () => succeed(program);
@@ -267,7 +267,7 @@ test('a follower that hangs up is told to the backend and its stream is destroye
   await until(() => rest.backend.aborted.includes('output') && program.destroyed, 'abort');
 });
 
-test('workers: add, list, information, remove', async () => {
+test('workers can be added, listed, inspected and removed', async () => {
   await using rest = await startRest();
   const added = await rest.call('POST', '/cluster/worker/add', { host: '192.168.1.10' });
   assert.equal(added.status, 200);
@@ -357,7 +357,7 @@ test('workers: add, list, information, remove', async () => {
   assert.equal((await rest.call('DELETE', '/cluster/workers/node-a')).status, 409);
 });
 
-test('workers are drained and given runs again; the master hands over', async () => {
+test('workers can be drained and undrained, and the leadership transferred', async () => {
   await using rest = await startRest();
   for (const drained of [true, false]) {
     const reply = await rest.call('POST', '/cluster/workers/node-b/drain', { drained });
@@ -374,7 +374,7 @@ test('workers are drained and given runs again; the master hands over', async ()
   assert.equal((await rest.call('POST', '/cluster/master/transfer', { to: 'node-a' })).status, 409);
 });
 
-test('a member is told how much to log, and the audit trail that it was', async () => {
+test('changing the log level of a member reaches the backend and is audited', async () => {
   await using rest = await startRest();
   const path = '/cluster/workers/node-b/log-level';
   const reply = await rest.call('PUT', path, { level: 'debug' });
@@ -388,7 +388,7 @@ test('a member is told how much to log, and the audit trail that it was', async 
   assert.equal((await rest.call('PUT', '/cluster/workers/x/log-level', { level: 'info' })).status, 404);
 });
 
-test('cluster, generosity', async () => {
+test('the cluster state and the generosity are reported', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/cluster');
   const { members, ...rest_ } = json;
@@ -411,7 +411,7 @@ test('cluster, generosity', async () => {
   assert.equal((await rest.call('GET', '/scheduler/generosity')).text, '{"generosity":-0.1}');
 });
 
-test('unknown paths, wrong methods', async () => {
+test('unknown paths get 404 and wrong methods get 405', async () => {
   await using rest = await startRest();
   const unknown = await rest.call('GET', '/nope?x=1');
   assert.equal(unknown.status, 404);
@@ -423,7 +423,7 @@ test('unknown paths, wrong methods', async () => {
   assert.equal((await rest.call('POST', '/nope', '<x/>', { 'content-type': 'text/xml' })).status, 404);
 });
 
-test('the local endpoints answer without a master and without asking for one', async () => {
+test('local endpoints respond without a master and without waiting for one', async () => {
   await using rest = await startRest();
   rest.backend.leader = null;
   rest.backend.authorityNow = { kind: 'none', reason: 'An election is going on.', retryAfterSeconds: 2 };

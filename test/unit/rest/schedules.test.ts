@@ -4,7 +4,7 @@ import { startRest } from './harness.ts';
 
 const BODY = { name: 'nightly', function_name: 'sort', cron: '*/5 * * * *' };
 
-test('schedules: all, one, and 404 with a sentence', async () => {
+test('schedules can be listed and fetched by name, and an unknown name gets 404', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/schedules');
   const nightly = {
@@ -34,7 +34,7 @@ test('schedules: all, one, and 404 with a sentence', async () => {
   );
 });
 
-test('a schedule is made as it was asked for, and as most want it where nothing is said', async () => {
+test('a schedule is created with the requested fields and defaults for the others', async () => {
   await using rest = await startRest();
   const plain = {
     name: 'nightly',
@@ -56,7 +56,7 @@ test('a schedule is made as it was asked for, and as most want it where nothing 
   assert.deepEqual(second, { ...plain, ...said, parameters: '[1]', maxSlowdown: 2 });
 });
 
-test('what is malformed is refused and asks for nothing', async () => {
+test('a malformed schedule is refused and never reaches the backend', async () => {
   await using rest = await startRest();
   for (const changes of [
     { name: 'two words' },
@@ -77,7 +77,7 @@ test('what is malformed is refused and asks for nothing', async () => {
   assert.deepEqual(rest.backend.scheduleRequests, []);
 });
 
-test('one is paused, goes on and is deleted by its name', async () => {
+test('a schedule can be paused, resumed and deleted by name', async () => {
   await using rest = await startRest();
   const pause = (body: unknown, name = 'nightly') => rest.call('POST', `/schedules/${name}/pause`, body);
   assert.deepEqual((await pause({ paused: true })).json.paused, true);

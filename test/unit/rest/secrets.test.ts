@@ -41,7 +41,7 @@ const waysIn = ({ backend, call, form }: Rest): readonly Way[] => [
 ];
 
 describe('secrets', () => {
-  test('are bytes by name, in the order of their names', async () => {
+  test('reach the backend as bytes, sorted by name', async () => {
     await using rest = await startRest();
     for (const [what, send, given] of waysIn(rest)) {
       const binary = Uint8Array.of(0, 255, 10);
@@ -60,7 +60,7 @@ describe('secrets', () => {
     }
   });
 
-  test('that are wrong are refused by their name, and what they hold is not repeated', async () => {
+  test('are refused by name if they are invalid, without echoing their value', async () => {
     await using rest = await startRest();
     const many = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`S${at}`, '']));
     const much = Object.fromEntries(Array.from({ length: 5 }, (_, at) => [`S${at}`, b64(KiB64)]));
@@ -94,7 +94,7 @@ describe('secrets', () => {
     assert.match(String(broken.json.message), /^the form field "secrets" must be JSON/);
   });
 
-  test('as many as there may be fit into a body and a form', async () => {
+  test('fit into a JSON body and a form at their maximum number and size', async () => {
     await using rest = await startRest();
     const most = Object.fromEntries(
       Array.from({ length: 32 }, (_, at) => [`S${at}`.padEnd(64, 'x'), b64(new Uint8Array(8192))]),
@@ -102,7 +102,7 @@ describe('secrets', () => {
     for (const [what, send] of waysIn(rest)) assert.ok((await send(most)).status < 300, what);
   });
 
-  test('are shown by their names only', async () => {
+  test('appear in responses only by name', async () => {
     const secrets = [{ name: 'PASSWORD', size: 7, sealed: { keyId: 'e'.repeat(32), box: 'c2VhbGVk' } }];
     await using rest = await startRest();
     rest.backend.stateStore.tasks.splice(0, 2, { ...aTask('t1'), secrets });

@@ -44,7 +44,7 @@ const FORM_HEAD = [
   '',
 ].join('\r\n');
 
-describe('a body that drips', () => {
+describe('a slow request body', () => {
   for (const [what, head] of [
     ['JSON', JSON_HEAD],
     ['an upload', FORM_HEAD],
@@ -53,7 +53,7 @@ describe('a body that drips', () => {
       `${JSON_HEAD.slice(0, -1).replace('Content-Length: 900000', 'Transfer-Encoding: chunked')}fffff\r\n{`,
     ],
   ] as const) {
-    test(`is ended early: ${what}`, async () => {
+    test(`is aborted with 408: ${what}`, async () => {
       // With only Node's request timeout, it would hold its connection for 15 minutes.
       await using rest = await startRest(QUICK);
       const answer = await drip(connect(rest.port, '127.0.0.1'), head);
@@ -63,7 +63,7 @@ describe('a body that drips', () => {
     });
   }
 
-  test('is ended at the node that it came to, also on its way to the master', async () => {
+  test('is aborted by the entry node while it is being forwarded', async () => {
     await using master = await startRest();
     const backend = new FakeBackend();
     backend.authorityNow = other(master);
@@ -72,7 +72,7 @@ describe('a body that drips', () => {
     assert.match(answer, /^HTTP\/1\.1 408 /);
   });
 
-  test('is ended by https too', { skip: noCertificates }, async () => {
+  test('is aborted over HTTPS too', { skip: noCertificates }, async () => {
     using authority = new Authority();
     await using rest = await startRest({ ...QUICK, tls: authority.issue() });
     const socket = connectByTls({ port: rest.port, host: '127.0.0.1', ca: authority.ca });
@@ -80,7 +80,7 @@ describe('a body that drips', () => {
     assert.match(await drip(socket, JSON_HEAD), /^HTTP\/1\.1 408 /);
   });
 
-  test('is not ended where it is the node that does not read', async () => {
+  test('is not aborted if the node is the one that is not reading', async () => {
     const backend = new FakeBackend();
     let take = () => {};
     const gate = new Promise<void>((resolve) => {
@@ -108,7 +108,7 @@ describe('a body that drips', () => {
   });
 });
 
-describe('an answer that nobody takes', () => {
+describe('a response that the client does not read', () => {
   const endless = () =>
     Readable.from(
       (async function* () {
@@ -116,7 +116,7 @@ describe('an answer that nobody takes', () => {
       })(),
     );
 
-  test('is ended', async () => {
+  test('is aborted', async () => {
     const backend = new FakeBackend();
     const stream = endless();
     backend.onOutput = async () => ({ ok: true, value: stream });
@@ -129,7 +129,7 @@ describe('an answer that nobody takes', () => {
     socket.destroy();
   });
 
-  test('is ended where it is one of events, of which no more are read than it took', async () => {
+  test('is aborted for an event stream too, which reads no further events meanwhile', async () => {
     const backend = new FakeBackend();
     const about = { runId: 'r', taskId: 't', functionName: 'f'.repeat(255), purpose: 'run' } as const;
     const one = { type: 'run-queued', id: 1, atMs: null, ...about } as const;
@@ -153,7 +153,7 @@ describe('an answer that nobody takes', () => {
     socket.destroy();
   });
 
-  test('is not ended while there is nothing to take: a run may be silent for long', async () => {
+  test('is not aborted while there is no data to send, since a run may be silent for long', async () => {
     const backend = new FakeBackend();
     let say = (_text: string | null) => {};
     const stream = new Readable({ read() {} });
@@ -170,7 +170,7 @@ describe('an answer that nobody takes', () => {
 });
 
 describe('connections', () => {
-  test('beyond the limit are answered, and the others served', async () => {
+  test('beyond the limit get a refusal while the others are served', async () => {
     await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts: nobodyTrusted });
     const held = [1, 2, 3].map(() => connect(rest.port, '127.0.0.1'));
     await Promise.all(held.map((socket) => once(socket, 'connect')));

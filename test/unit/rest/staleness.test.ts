@@ -5,7 +5,7 @@ import { nobody, other, startRest } from './harness.ts';
 
 const allows = (directive: string) => ({ 'cache-control': directive });
 
-test('while there is no master a node answers by what it knows, if it may', async () => {
+test('without a master, a node serves reads from local state if the client allows staleness', async () => {
   await using rest = await startRest();
   const { backend } = rest;
   backend.authorityNow = nobody;
@@ -22,7 +22,7 @@ test('while there is no master a node answers by what it knows, if it may', asyn
   assert.equal((await rest.call('GET', '/runs', undefined, allows('max-stale=9999999999'))).status, 503);
 });
 
-test('what changes something is never done by what a node knows; and where it may be old, nobody else is asked', async () => {
+test('writes ignore max-stale, and stale reads are not forwarded', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master, 'master');

@@ -5,7 +5,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import { aRun, queuedRun } from './fixtures.ts';
 import { startRest } from './harness.ts';
 
-test('submit accepts with 202 and says where to look', async () => {
+test('submit returns 202 with the location of the run', async () => {
   await using rest = await startRest();
   // The README's example sends no content type.
   const reply = await rest.call(
@@ -32,7 +32,7 @@ test('submit accepts with 202 and says where to look', async () => {
   ]);
 });
 
-test('a run may be raced where its request says so', async () => {
+test('a request can enable speculative execution', async () => {
   await using rest = await startRest();
   const asked = { function_name: 'f' };
   const run = { command: 'python3', task_id: 't1', input_size: 1 };
@@ -51,7 +51,7 @@ test('a run may be raced where its request says so', async () => {
   assert.equal((await rest.call('POST', '/submit', { ...asked, race: 'yes' })).status, 400);
 });
 
-test('a run tells of its second attempt, and who has won', async () => {
+test('a run reports its speculative attempt and which attempt won', async () => {
   await using rest = await startRest();
   const rival = { runId: 's1', node: 'n2', afterMs: 60_500, expectedMs: 20_000 };
   const beaten = { node: 'n1', domain: 0, ways: 1, term: 1, attempt: 1, atMs: 1 };
@@ -70,7 +70,7 @@ test('a run tells of its second attempt, and who has won', async () => {
   assert.equal((await rest.call('GET', '/runs/r1')).json.rival_of, 'r0');
 });
 
-test('a batch is submitted in order, and repeated by its key', async () => {
+test('a batch is submitted in order, and a retry with its key is idempotent', async () => {
   await using rest = await startRest();
   const sizes = Array.from({ length: 70 }, (_, index) => index);
   const runs = sizes.map((size) => ({ function_name: 'f', parameters: { input_size: size } }));
@@ -95,7 +95,7 @@ test('a batch is submitted in order, and repeated by its key', async () => {
   );
 });
 
-test('of a batch those are refused for which there is no room, or no function; without a master it is asked again', async () => {
+test('a full queue or unknown function refuses single batch items, and a lost master fails the batch', async () => {
   await using rest = await startRest();
   const runs = Array.from({ length: 100 }, () => ({ function_name: 'f' }));
   const batch = async (refusal: (count: number) => ApiFailure | null) => {
@@ -127,7 +127,7 @@ test('of a batch those are refused for which there is no room, or no function; w
     assert.equal((await rest.call('POST', '/runs/batch', body)).status, 400);
 });
 
-test('a batch that is answered with 400 creates no runs, and names the item', async () => {
+test('a batch that gets 400 creates no runs, and the error names the item', async () => {
   await using rest = await startRest();
   const valid = Array.from({ length: 40 }, () => ({ function_name: 'f' }));
   for (const flaw of [
@@ -153,7 +153,7 @@ test('submit takes any JSON value as parameters, or none', async () => {
   assert.equal(rest.backend.submissions.at(-1)?.parameters, null);
 });
 
-test('parameters are handed on as they were written, to the byte', async () => {
+test('parameters are passed on byte for byte', async () => {
   await using rest = await startRest();
   const deep = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
   const texts = [
@@ -178,7 +178,7 @@ test('parameters are handed on as they were written, to the byte', async () => {
   );
 });
 
-test('what an endpoint does not know is refused by name, and changes nothing', async () => {
+test('an unknown key is refused by name and changes nothing', async () => {
   await using rest = await startRest();
   const body = { function_name: 'f', colour: 1 };
   const cases = [

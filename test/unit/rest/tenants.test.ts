@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startRest } from './harness.ts';
 
-test('a tenant is made with its limits, listed, and deleted', async () => {
+test('a tenant can be created with limits, listed and deleted', async () => {
   await using rest = await startRest();
   const body = { weight: 3, limits: { runs: 8, way_seconds_per_day: 100 } };
   const made = await rest.call('PUT', '/tenants/acme.web', body);
@@ -17,7 +17,7 @@ test('a tenant is made with its limits, listed, and deleted', async () => {
     assert.equal((await rest.call('PUT', `/tenants/${name}`, body)).status, 400, name);
 });
 
-test('who speaks for a tenant sees its things alone, and makes what is its own', async () => {
+test('a caller acting as a tenant sees only that tenant and creates objects in it', async () => {
   await using rest = await startRest();
   const { tasks, runs } = rest.backend.stateStore;
   const [task] = tasks;
@@ -56,7 +56,7 @@ test('who speaks for a tenant sees its things alone, and makes what is its own',
   assert.match(String(refused.json.message), /"start_by"/);
 });
 
-test('a token of a tenant is of no use for others, nor for what concerns all', async () => {
+test('a tenant token cannot access other tenants or cluster-wide operations', async () => {
   await using rest = await startRest();
   rest.backend.bound = 'acme';
   const bearer = rest.backend.addToken('a-token-of-acme-0001', 'admin');
@@ -71,7 +71,7 @@ test('a token of a tenant is of no use for others, nor for what concerns all', a
   assert.equal((await call('DELETE', '/tasks/nothing')).status, 404);
 });
 
-test('what is said of retries, labels and memory reaches the master, or is refused', async () => {
+test('retry, label and memory options reach the master if valid, and are refused otherwise', async () => {
   await using rest = await startRest();
   const submit = (body: object) => rest.call('POST', '/submit', { function_name: 'f', ...body });
   await submit({ retries: 3, retry_on: [75, 'timeout'], requires: ['gpu=a100'], memory_bytes: 2 ** 30 });

@@ -15,7 +15,7 @@ import { localUser, sendRaw } from './harness.ts';
 
 const DAY_MS = 86_400_000;
 
-describe('REST by https', { skip: noCertificates }, () => {
+describe('REST over HTTPS', { skip: noCertificates }, () => {
   let authority: Authority;
   before(() => {
     authority = new Authority();
@@ -59,7 +59,7 @@ describe('REST by https', { skip: noCertificates }, () => {
   };
   const reload = (server: RestServer) => server.reloadTls();
 
-  test('answers who trusts the authority, and says so in its URL', async () => {
+  test('serves clients that trust its CA, and reports an https URL', async () => {
     await using rest = await start(authority.issue());
     assert.equal(rest.server.url, `https://127.0.0.1:${rest.port}`);
     const socket = await open(rest.port);
@@ -68,7 +68,7 @@ describe('REST by https', { skip: noCertificates }, () => {
     await assert.rejects(open(rest.port, { ca: [] }), { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
   });
 
-  test('speaks no TLS older than 1.2, and no plain HTTP', async () => {
+  test('refuses TLS before 1.2 and plain HTTP', async () => {
     await using rest = await start(authority.issue());
     const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL:@SECLEVEL=0' } as const;
     await assert.rejects(open(rest.port, old), /alert protocol version|unsupported protocol/);
@@ -76,7 +76,7 @@ describe('REST by https', { skip: noCertificates }, () => {
     assert.doesNotMatch(plain, /200/);
   });
 
-  test('shows a renewed certificate to new connections, and drops none of the old', async () => {
+  test('uses a renewed certificate for new connections and keeps existing ones open', async () => {
     const live = authority.issue();
     await using rest = await start(live);
     const old = await open(rest.port);
@@ -91,7 +91,7 @@ describe('REST by https', { skip: noCertificates }, () => {
     old.destroy();
   });
 
-  test('keeps the old pair when the new one is no good, and says why', async () => {
+  test('keeps the old certificate if the new one is invalid, and logs why', async () => {
     const live = authority.issue();
     await using rest = await start(live);
     const first = await shown(rest.port);
@@ -120,13 +120,13 @@ describe('REST by https', { skip: noCertificates }, () => {
     }
   });
 
-  test('does not start with a pair that does not belong together', async () => {
+  test('does not start with a mismatched certificate and key', async () => {
     const [one, other] = [authority.issue(), authority.issue()];
     await assert.rejects(start({ certFile: one.certFile, keyFile: other.keyFile }), { code: 'TLS' });
     await assert.rejects(start({ certFile: '/nowhere', keyFile: other.keyFile }), { code: 'TLS' });
   });
 
-  test('tells in time that its certificate ends', async () => {
+  test('warns before its certificate expires', async () => {
     await using soon = await start(authority.issue({ days: 3 }));
     assert.match(soon.server.certificateTrouble() ?? '', /expires at .*SIGHUP/);
     assert.equal(soon.said.at(-1)?.level, 'warn');
@@ -139,7 +139,7 @@ describe('REST by https', { skip: noCertificates }, () => {
     assert.deepEqual(fine.said, []);
   });
 
-  test('a certificate is told of two weeks before its end, and before its begin', async () => {
+  test('a certificate causes a warning two weeks before it expires, and before it becomes valid', async () => {
     const pair = await loadTls(authority.issue({ days: 30 }));
     const at = (ms: number) => certificateTrouble(pair, ms);
     assert.equal(at(pair.validToMs - 14 * DAY_MS - 1), null);

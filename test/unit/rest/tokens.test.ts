@@ -10,7 +10,7 @@ const ID = tokenId('a token of a person');
 const DAY_MS = 86_400_000;
 
 describe('tokens', () => {
-  test('what a token is when nobody says, and when somebody does', async () => {
+  test('a new token has the requested settings, or else the defaults', async () => {
     await using rest = await startRest();
     const by = 'root';
     const made = async (body: object) => {
@@ -45,7 +45,7 @@ describe('tokens', () => {
     if (process.geteuid?.() === 0) assert.equal(rest.backend.tokenRequests[0]?.by, by);
   });
 
-  test('the text of a token is told once, to whoever made or rotated it, and kept by no cache', async () => {
+  test('a token secret is returned only on creation or rotation, and is not cacheable', async () => {
     await using rest = await startRest();
     const replies = [
       await rest.call('POST', '/tokens', { kind: 'api' }, { 'idempotency-key': 'once' }),
@@ -67,7 +67,7 @@ describe('tokens', () => {
     );
   });
 
-  test('what makes no token', async () => {
+  test('invalid token requests are refused', async () => {
     await using rest = await startRest();
     const bad: readonly object[] = [
       {},
@@ -105,7 +105,7 @@ describe('the audit trail', () => {
     ['DELETE', `/tokens/${ID}`, undefined, 'DELETE /tokens/:id', ID],
   ];
 
-  test('tells who did what to what by which node, and of reading and submitting nothing', async () => {
+  test('records the caller, action, subject and node, but no reads or submissions', async () => {
     await using rest = await startRest();
     const token = rest.backend.addToken('of-a-person', 'admin');
     for (const [method, path, body] of DEEDS) await rest.call(method, path, body, token);
@@ -129,7 +129,7 @@ describe('the audit trail', () => {
     assert.equal(rest.backend.deeds.length, DEEDS.length);
   });
 
-  test('what can not be recorded is not done', async () => {
+  test('refuses an action that cannot be recorded', async () => {
     await using rest = await startRest();
     rest.backend.recordAnswer = fail({
       code: 'UNAVAILABLE',
@@ -142,7 +142,7 @@ describe('the audit trail', () => {
     assert.deepEqual([rest.backend.selected, rest.backend.tokenRequests], [[], []]);
   });
 
-  test('names the node that was asked, whoever it is that records, and whom it answers for', async () => {
+  test('attributes a forwarded request to the node that it entered', async () => {
     await using master = await startRest({}, undefined, { trusts: nobodyTrusted });
     await using follower = await startRest();
     follower.backend.authorityNow = other(master, 'node-m', 'node-c');
@@ -153,7 +153,7 @@ describe('the audit trail', () => {
     assert.deepEqual([who, node], ['node node-c', 'node-c']);
   });
 
-  test('a subject is cut and cleaned', async () => {
+  test('truncates a subject and escapes its control characters', async () => {
     await using rest = await startRest();
     await rest.call('DELETE', `/cluster/workers/${encodeURIComponent('a\u202eb\u0007')}`);
     await rest.call('POST', '/cluster/worker/add', { host: 'h'.repeat(512) });
@@ -163,7 +163,7 @@ describe('the audit trail', () => {
     );
   });
 
-  test('is told in pages that follow each other, also when more is done meanwhile', async () => {
+  test('has stable pages even while entries are added', async () => {
     await using rest = await startRest();
     const select = (version: number) => rest.call('POST', '/predictor/model/select', { version });
     const seen: unknown[] = [];
@@ -181,7 +181,7 @@ describe('the audit trail', () => {
     );
   });
 
-  test('is told by admins to admins, as much as they ask for', async () => {
+  test('returns entries to admins, up to the requested limit', async () => {
     await using rest = await startRest();
     await rest.call('POST', '/predictor/model/select', { version: 0 });
     const { json } = await rest.call('GET', '/audit');

@@ -59,7 +59,7 @@ test('a form without extras has neither name nor command', async () => {
   assert.deepEqual([rest.backend.uploads[0]?.name, rest.backend.uploads[0]?.command], [null, null]);
 });
 
-test('no file, or no form, is 400 and says what to send', async () => {
+test('a request without a file or a form gets 400 with instructions', async () => {
   await using rest = await startRest();
   const forms = [end, part('name="name"', 'x') + end, part('name="file"', 'no file name') + end];
   for (const form of forms) {
@@ -109,7 +109,7 @@ test('a file name that is a path, has control characters, is empty or too long i
   assert.equal((await post(rest, filePart(`${'x'.repeat(252)}.py`) + end)).status, 200);
 });
 
-test('more than one file is 400, and the backend is left with nothing', async () => {
+test('a form with several files gets 400 and leaves nothing in the backend', async () => {
   await using rest = await startRest();
   const reply = await post(rest, filePart('a.py') + filePart('b.py') + end);
   assert.equal(reply.status, 400);
@@ -117,7 +117,7 @@ test('more than one file is 400, and the backend is left with nothing', async ()
   await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
 });
 
-test('bad fields and broken forms are 400, and the backend is left with nothing', async () => {
+test('invalid fields and malformed forms get 400 and leave nothing in the backend', async () => {
   await using rest = await startRest();
   const file = filePart('a.py');
   const broken = [
@@ -142,7 +142,7 @@ test('bad fields and broken forms are 400, and the backend is left with nothing'
   assert.equal((await post(rest, file + end)).status, 200);
 });
 
-test('too large by Content-Length is 413 before anything is read', async () => {
+test('an oversized Content-Length gets 413 before the body is read', async () => {
   await using rest = await startRest({ maxUploadBytes: MiB });
   const head = `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=${BOUNDARY}\r\nContent-Length: ${1024 * MiB}\r\n`;
   const early = await sendRaw(rest.port, `${head}\r\n${filePart('a.py')}`, /TOO_LARGE/);
@@ -155,7 +155,7 @@ test('too large by Content-Length is 413 before anything is read', async () => {
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a client that asks first and fits is told to continue', async () => {
+test('a client that sends Expect with an allowed size gets 100 Continue', async () => {
   await using rest = await startRest();
   const form = filePart('a.py') + end;
   const heard = await sendRaw(
@@ -166,7 +166,7 @@ test('a client that asks first and fits is told to continue', async () => {
   assert.match(heard, /^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 200 OK/);
 });
 
-test('too large without Content-Length is 413 as soon as the limit is passed, and the client can read it', async () => {
+test('an oversized chunked upload gets a readable 413 as soon as it passes the limit', async () => {
   await using rest = await startRest({ maxUploadBytes: MiB });
   const chunk = Buffer.alloc(64 * 1024, 'x');
   const socket = connect(rest.port, '127.0.0.1');
@@ -199,7 +199,7 @@ test('too large without Content-Length is 413 as soon as the limit is passed, an
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a file of exactly the limit is taken, one byte more is not', async () => {
+test('a file of exactly the limit is accepted, and one more byte is refused', async () => {
   await using rest = await startRest({ maxUploadBytes: 1000 });
   assert.equal((await post(rest, filePart('a.py', 'x'.repeat(1000)) + end)).status, 200);
   const over = await post(rest, filePart('a.py', 'x'.repeat(1001)) + end);
@@ -207,7 +207,7 @@ test('a file of exactly the limit is taken, one byte more is not', async () => {
   await until(() => rest.backend.uploads[1]?.failed === true, 'the upload to fail');
 });
 
-test('a client that hangs up in the middle leaves nothing', async () => {
+test('an upload that the client aborts leaves nothing behind', async () => {
   await using rest = await startRest();
   const socket = connect(rest.port, '127.0.0.1');
   socket.on('error', () => {});
@@ -220,7 +220,7 @@ test('a client that hangs up in the middle leaves nothing', async () => {
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a refusal of the backend in the middle of a file is answered', async () => {
+test('a backend refusal during the file reaches the client', async () => {
   await using rest = await startRest();
   rest.backend.uploadAnswer = async () => fail({ code: 'UNAVAILABLE', message: 'The disk is full.' });
   const form = new FormData();
@@ -230,7 +230,7 @@ test('a refusal of the backend in the middle of a file is answered', async () =>
   assert.deepEqual(reply.json, { message: 'The disk is full.', code: 'UNAVAILABLE' });
 });
 
-test('the fields of an upload may not be asked for before its content has ended', async () => {
+test('reading the fields of an upload before its content has ended throws', async () => {
   await using rest = await startRest();
   let early: unknown = null;
   rest.backend.uploadAnswer = async (upload) => {
@@ -245,7 +245,7 @@ test('the fields of an upload may not be asked for before its content has ended'
   assert.match(String(early), /only once its content has ended/);
 });
 
-test('a backend that gives up half-way, as with a full disk, is what the client hears of', async () => {
+test('if the backend aborts an upload, as on a full disk, the client gets the backend error', async () => {
   await using rest = await startRest();
   const turns = async () => {
     for (let i = 0; i < 50; i += 1) await new Promise((resolve) => setImmediate(resolve));
@@ -267,7 +267,7 @@ test('a backend that gives up half-way, as with a full disk, is what the client 
   assert.match(reply.text, /disk of this node is full/);
 });
 
-test('variables that are none, or could change what starts a program, are refused', async () => {
+test('invalid variables, and those that could affect the launcher, are refused', async () => {
   await using rest = await startRest();
   const large = JSON.stringify(Object.fromEntries([...'abcdefgh'].map((name) => [name, 'x'.repeat(8000)])));
   for (const environment of [

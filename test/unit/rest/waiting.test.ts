@@ -8,7 +8,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
-test('by default, only an HTTP/1.0 request to a route without released clients is limited', async (t) => {
+test('by default, waits are limited only for HTTP/1.0 requests to routes without released clients', async (t) => {
   const [invoke, submit] = ['/functions/f/invoke?durable=true', '/submit?wait=300'];
   for (const [proxyTimeout, version, path, waitMs] of [
     ['auto', '1.0', invoke, 45_000],

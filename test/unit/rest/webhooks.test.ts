@@ -26,7 +26,7 @@ test('webhooks are listed without their secrets', async () => {
   assert.deepEqual(json, { webhooks: [ci] });
 });
 
-test('one is made by a URL and a secret in base64, with or without its mark; the audit trail is told the name', async () => {
+test('a webhook is created from a URL and a base64 secret with or without its prefix, and audited by name', async () => {
   await using rest = await startRest();
   const { status, text } = await rest.call('POST', '/webhooks', BODY);
   assert.equal(status, 201, text);
@@ -46,7 +46,7 @@ test('one is made by a URL and a secret in base64, with or without its mark; the
   assert.equal((await rest.call('DELETE', '/webhooks/none')).status, 404);
 });
 
-test('what is no URL to post to, or no secret, is refused, and the secret is not repeated', async () => {
+test('an invalid webhook URL or secret is refused without echoing the secret', async () => {
   await using rest = await startRest();
   for (const changes of [
     { url: 'example.com' },
@@ -64,7 +64,7 @@ test('what is no URL to post to, or no secret, is refused, and the secret is not
   assert.deepEqual(rest.backend.webhookRequests, []);
 });
 
-test('an event says how a run ended, and what the list of runs says of it', () => {
+test('a webhook event has the final state and the summary of the run', () => {
   const event = JSON.parse(presentEvent(aRun('r1', { state: 'failed' }), 'sort'));
   assert.deepEqual([event.type, event.timestamp], ['run.failed', '2025-01-31T12:00:00.040Z']);
   assert.deepEqual([event.data.run_id, event.data.state, event.data.result], ['r1', 'failed', undefined]);

@@ -25,7 +25,7 @@ const drawn = (domain: Pick<Domain, 'ways' | 'masks' | 'runs'>) =>
     filled,
   ]);
 
-test('ways of one owner that lie beside each other are one segment, filled as far as is counted', () => {
+test('adjacent ways of one owner form one segment with their measured occupancy', () => {
   const runs = [
     run('a', { mask: 0b11, occupancy_bytes: 50 }),
     run('b', { mask: 0b1100, occupancy_bytes: 900 }),
@@ -40,7 +40,7 @@ test('ways of one owner that lie beside each other are one segment, filled as fa
   ]);
 });
 
-test('ways that are only counted take those that nobody holds', () => {
+test('a run without a mask is drawn on free ways', () => {
   const runs = [run('a', { hold: 'counted', ways: 3 }), run('b', { mask: 0b10 })];
   assert.deepEqual(drawn({ ways: 5, masks, runs }), [
     ['a', 0, 1, null],
@@ -50,12 +50,12 @@ test('ways that are only counted take those that nobody holds', () => {
   ]);
 });
 
-test('ways that devices fill are told by where they begin and how many they are', () => {
+test('the I/O ways are reported by first way and count', () => {
   assert.deepEqual(ioWays({ ways: 8, masks: { ...masks, io: 0b1100_0000 } }), { from: 6, ways: 2 });
   assert.equal(ioWays({ ways: 8, masks }), null);
 });
 
-test('what is lent is told of what could be', () => {
+test('the allocatable ways exclude the reserve and foreign ways', () => {
   const full = { ways: 8, masks: { ...masks, pool: 0b1, reserve: 0b1000_0000, foreign: 0b100_0000 } };
   assert.deepEqual(
     lendable([

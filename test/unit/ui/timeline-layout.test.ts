@@ -19,7 +19,7 @@ const drawn = (runs: readonly DrawnRun[]) =>
     bars.map((bar) => [bar.run.run_id, bar.fromMs / 1000, bar.toMs / 1000, bar.level]),
   );
 
-test('runs at the same time lie above each other, and one takes the room that another left', () => {
+test('concurrent runs are stacked, and a later run reuses a freed level', () => {
   const runs = [
     run('late', 3, 16, null),
     run('small', 2, 11, 15),
@@ -33,7 +33,7 @@ test('runs at the same time lie above each other, and one takes the room that an
   ]);
 });
 
-test('what began before is cut, what ended before is gone, and neither moves the others', () => {
+test('runs are clipped to the window or dropped, without moving the others', () => {
   const runs = [run('gone', 2, 1, 9), run('old', 2, 5, 12), run('new', 2, 13, 14)];
   assert.deepEqual(drawn(runs), [
     ['old', 10, 12, 2],
@@ -41,18 +41,18 @@ test('what began before is cut, what ended before is gone, and neither moves the
   ]);
 });
 
-test('a lane is as high as its cache, and higher only where more was lent at a time', () => {
+test('a lane is as high as its cache unless more ways were allocated at once', () => {
   const heights = (runs: readonly DrawnRun[]) => layOut(runs, domains, window).map(({ height }) => height);
   assert.deepEqual(heights([]), [8]);
   assert.deepEqual(heights([run('a', 5, 11, 12), run('b', 5, 11, 12)]), [10]);
 });
 
-test('an area is what was lent', () => {
+test('the allocated share is the area of the bars', () => {
   const [lane] = layOut([run('a', 4, 5, 15), run('b', 8, 15, 17)], domains, window);
   assert.equal(lentShare(lane?.bars ?? [], 8, window), (4 * 5 + 8 * 2) / 80);
 });
 
-test('the axis has whole moments, no more than there is room for', () => {
+test('the axis has round times, no more than the requested number', () => {
   const seconds = (from: number, to: number, most: number) =>
     ticksOf({ fromMs: from * 1000, toMs: to * 1000 }, most).map((ms) => ms / 1000);
   assert.deepEqual(seconds(10.5, 20.5, 6), [12, 14, 16, 18, 20]);
