@@ -1,6 +1,8 @@
 /** The emulator's view of the machine's processes: threads, their ancestry and their counters. */
-import { readdir, readFile } from 'node:fs/promises';
-import { listProcesses } from '../../os/procfs.ts';
+import { readdirSync, statfsSync } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { orNull } from '../../lib/or-null.ts';
+import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../../os/procfs.ts';
 
 export interface ThreadInfo {
   readonly tid: number;
@@ -35,14 +37,16 @@ export interface CounterQuery {
 /** Bytes, or null where the hardware has no value (`Unavailable`). */
 export type CounterSource = (query: CounterQuery) => number | null | Promise<number | null>;
 
-/** Concurrent procfs reads: enough to be fast without crowding other work out of the thread pool. */
-const READS_AT_ONCE = 16;
+/** Procfs is read synchronously, because on contended CPUs each trip through the thread pool takes milliseconds. */
+const READS_PER_TURN = 256;
+const PROC_SUPER_MAGIC = 0x9fa0;
 const MAX_KEPT = 1024;
 
 /** Reads this machine's real processes from procfs, for running whole nodes on the emulator. */
 export class ProcProcesses implements ProcessTable {
   /** Each process's first observed parent, which forked it. A later parent has only adopted it. */
   #parents = new Map<number, number | null>();
+  #last: { version: string | null; threads: readonly ThreadInfo[] } = { version: null, threads: [] };
 
   writer(): number {
     return process.pid;
@@ -50,22 +54,28 @@ export class ProcProcesses implements ProcessTable {
 
   /** Skips processes that exit meanwhile. Procfs does not name a thread's creator, so its process stands in for it. */
   async threads(): Promise<readonly ThreadInfo[]> {
-    const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name)).map(Number);
+    const version = readThreadsVersion();
+    if (version !== null && version === this.#last.version) return this.#last.threads;
+    const pids = readdirSync('/proc')
+      .filter((name) => /^\d+$/.test(name))
+      .map(Number);
     pids.sort((left, right) => left - right);
     const parents = new Map<number, number | null>();
-    const found: ThreadInfo[][] = [];
-    for (let start = 0; start < pids.length; start += READS_AT_ONCE) {
-      const batch = pids.slice(start, start + READS_AT_ONCE);
-      found.push(...(await Promise.all(batch.map((pid) => this.#readProcess(pid, parents)))));
+    const threads: ThreadInfo[] = [];
+    for (const [index, pid] of pids.entries()) {
+      if (index % READS_PER_TURN === READS_PER_TURN - 1) await nextTurn();
+      threads.push(...this.#readProcess(pid, parents));
     }
     this.#parents = parents;
-    return found.flat();
+    this.#last = { version, threads };
+    return threads;
   }
 
-  async #readProcess(pid: number, parents: Map<number, number | null>): Promise<ThreadInfo[]> {
-    const known = this.#parents.get(pid);
-    const [tids, parent] = await Promise.all([threadsOf(pid), known !== undefined ? known : readParent(pid)]);
+  #readProcess(pid: number, parents: Map<number, number | null>): ThreadInfo[] {
+    const tids = listThreads(pid);
     if (tids.length === 0) return [];
+    const known = this.#parents.get(pid);
+    const parent = known !== undefined ? known : readProcess(pid)?.parent || null;
     parents.set(pid, parent);
     const lineage = parent === null ? [] : [parent];
     const ascending = tids.toSorted((left, right) => left - right);
@@ -73,10 +83,21 @@ export class ProcProcesses implements ProcessTable {
   }
 }
 
+/**
+ * The number of threads and the newest id, one of which changes whenever a thread starts or ends (proc_loadavg(5)).
+ * Null if a container substitutes the file.
+ */
+function readThreadsVersion(): string | null {
+  if (orNull(() => statfsSync('/proc/loadavg').type) !== PROC_SUPER_MAGIC) return null;
+  return /\/([1-9]\d* [1-9]\d*)$/m.exec(readSmallFile('/proc/loadavg') ?? '')?.[1] ?? null;
+}
+
+const listThreads = (pid: number): number[] =>
+  (orNull(() => readdirSync(`/proc/${pid}/task`)) ?? []).map(Number);
+
 /** Empty when the process is gone. */
 export async function threadsOf(pid: number): Promise<readonly number[]> {
-  const names = await readdir(`/proc/${pid}/task`).catch(() => []);
-  return names.map(Number);
+  return listThreads(pid);
 }
 
 /**
@@ -104,11 +125,11 @@ export async function listFamilies(): Promise<(pid: number) => readonly number[]
 export function residentMemory(): CounterSource {
   /** The last occupancy of each group, because cache lines remain after their process exits. */
   const kept = new Map<string, number>();
-  return async ({ counter, group, rmid, domain, bytes, pids }) => {
+  return ({ counter, group, rmid, domain, bytes, pids }) => {
     // The root group contains the whole machine, and bandwidth cannot be derived from memory size.
     if (counter !== 'llc_occupancy' || group === '') return null;
     const key = `${group} ${rmid} ${domain}`;
-    const sizes = await Promise.all([...pids].map(residentBytes));
+    const sizes = [...pids].map(readMemoryBytes);
     const filled = Math.min(
       bytes,
       sizes.reduce((sum, size) => sum + size, 0),
@@ -117,17 +138,4 @@ export function residentMemory(): CounterSource {
     if (kept.size > MAX_KEPT) kept.delete(kept.keys().next().value ?? '');
     return kept.get(key) ?? 0;
   };
-}
-
-/** Field 4 of `stat`; the name before it, in parentheses, may itself contain spaces and parentheses. */
-async function readParent(pid: number): Promise<number | null> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  const parent = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]);
-  return Number.isInteger(parent) && parent > 0 ? parent : null;
-}
-
-/** 0 for a process that is gone. */
-async function residentBytes(pid: number): Promise<number> {
-  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
-  return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1024;
 }
