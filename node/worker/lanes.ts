@@ -1,11 +1,13 @@
 /** Serializes the attempts of each lane, because the master reserved CPU, memory and ways for only one of them. */
-import type { Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../lib/ports.ts';
 
-/** After this wait an attempt goes back to the master, so that a slow run does not hold up those behind it. */
-export const MAX_LANE_WAIT_MS = 500;
+/** If one turn takes this long, the attempts behind it go back to the master, so that it does not hold them up. */
+export const MAX_TURN_MS = 500;
+/** The limit for the whole wait. It is longer, because on contended CPUs the master has no faster place either. */
+export const MAX_LANE_WAIT_MS = 3000;
 
 export interface Turn {
-  /** True when all earlier turns have ended. False after `MAX_LANE_WAIT_MS`, or when it is withdrawn. */
+  /** True when all earlier turns have ended. False if that takes too long, or when it is withdrawn. */
   readonly granted: Promise<boolean>;
   /** Stops waiting. It has no effect on a turn that was granted. */
   withdraw(): void;
@@ -13,26 +15,45 @@ export interface Turn {
   end(): void;
 }
 
-export class Lanes {
-  readonly #clock: Pick<Clock, 'after'>;
-  /** In arrival order. The first entry of a lane has the turn. */
-  readonly #lanes = new Map<string, Set<(isGranted: boolean) => void>>();
+interface Lane {
+  /** In arrival order. The first entry has the turn. */
+  readonly turns: Set<(isGranted: boolean) => void>;
+  progressAtMs: number;
+}
 
-  constructor(clock: Pick<Clock, 'after'>) {
+export class Lanes {
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  readonly #lanes = new Map<string, Lane>();
+
+  constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
     this.#clock = clock;
   }
 
   /** The caller must `end` the turn, whether or not it was granted. */
   enter(id: string): Turn {
-    const lane = this.#lanes.get(id) ?? new Set();
+    const enteredAtMs = this.#clock.monotonicMs();
+    const lane: Lane = this.#lanes.get(id) ?? { turns: new Set(), progressAtMs: enteredAtMs };
     this.#lanes.set(id, lane);
     const { promise: granted, resolve } = Promise.withResolvers<boolean>();
     const withdraw = (): void => resolve(false);
-    if (lane.add(resolve).size === 1) resolve(true);
-    else void granted.then(this.#clock.after(MAX_LANE_WAIT_MS, withdraw));
+    let cancelCheck: Cancel | undefined;
+    const check = (): void => {
+      const untilMs = Math.min(
+        Math.max(lane.progressAtMs, enteredAtMs) + MAX_TURN_MS,
+        enteredAtMs + MAX_LANE_WAIT_MS,
+      );
+      const leftMs = untilMs - this.#clock.monotonicMs();
+      if (leftMs > 0) cancelCheck = this.#clock.after(leftMs, check);
+      else withdraw();
+    };
+    if (lane.turns.add(resolve).size === 1) resolve(true);
+    else check();
+    void granted.then(() => cancelCheck?.());
     const end = (): void => {
-      if (!lane.delete(resolve)) return;
-      const [first] = lane;
+      const [holder] = lane.turns;
+      if (!lane.turns.delete(resolve)) return;
+      if (holder === resolve) lane.progressAtMs = this.#clock.monotonicMs();
+      const [first] = lane.turns;
       if (first === undefined) this.#lanes.delete(id);
       else first(true);
     };

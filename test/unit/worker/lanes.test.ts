@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MAX_LANE_WAIT_MS } from '../../../node/worker/lanes.ts';
+import { MAX_LANE_WAIT_MS, MAX_TURN_MS } from '../../../node/worker/lanes.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { WorkerBench } from './worker-bench.ts';
 
@@ -41,9 +41,22 @@ test('an attempt that is cancelled while it waits never starts, and does not fre
 test('attempts behind a slow one are refused', async () => {
   await using bench = await WorkerBench.create();
   const answers = send(bench, 'a', 'b', 'c');
-  await bench.clock.pass(MAX_LANE_WAIT_MS);
+  await bench.clock.pass(MAX_TURN_MS);
   assert.deepEqual(await Promise.all(answers), ['ok', 'LANE_BUSY', 'LANE_BUSY']);
   bench.launcher.last.finish();
   await settled();
   assert.deepEqual(started(bench), ['a']);
+});
+
+test('attempts stay in a lane that moves slowly, up to a limit', async () => {
+  await using bench = await WorkerBench.create();
+  const turnMs = MAX_TURN_MS - 100;
+  const served = Math.ceil(MAX_LANE_WAIT_MS / turnMs);
+  const answers = send(bench, ...Array.from({ length: served + 1 }, (_, index) => `r${index}`));
+  for (let turn = 0; turn < served; turn++) {
+    await bench.clock.pass(turnMs);
+    bench.launcher.last.finish();
+    await settled();
+  }
+  assert.deepEqual(await Promise.all(answers), [...Array(served).fill('ok'), 'LANE_BUSY']);
 });
