@@ -94,6 +94,8 @@ export const FunctionUse = Type.Object({
   domain: DomainId,
   /** The share of its busy time in which a process runs or waits for a CPU. Null until it is measured. */
   cpuShare: nullable(amount({ maximum: 0xffff })),
+  /** The least CPU that a durable run reserves, which limits how fast a backlog starts processes. */
+  minRunCpus: Type.Optional(amount({ maximum: 1 })),
   /** The CPUs that its direct calls used recently. */
   cpus: amount({ maximum: 0xffff }),
   /** The memory of one process. Null until it is measured. */

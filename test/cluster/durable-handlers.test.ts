@@ -14,11 +14,12 @@ after(async () => {
   await cluster[Symbol.asyncDispose]();
 });
 
-/** Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own. */
-async function expectEchoes(name: string, count: number): Promise<void> {
+/** Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own. Returns the runs' pids. */
+async function expectEchoes(name: string, count: number): Promise<Set<number>> {
   const submit = async (_: unknown, n: number): Promise<string> =>
     (await node.post('/submit', { function_name: name, parameters: { n } })).json.run_id;
   const ids = await Promise.all(Array.from({ length: count }, submit));
+  const pids = new Set<number>();
   // One at a time, because on a loaded machine the backlog can take longer than one request may wait.
   for (const [n, id] of ids.entries()) {
     const run = await eventually(`run ${n} finishes`, async () => {
@@ -26,7 +27,9 @@ async function expectEchoes(name: string, count: number): Promise<void> {
       return json.finished_at != null && json;
     });
     assert.deepEqual([run.state, run.result?.value], ['succeeded', n], JSON.stringify(run));
+    pids.add(run.result.pid);
   }
+  return pids;
 }
 
 test('runs that share a handler process all execute at the same time', async () => {
@@ -38,10 +41,12 @@ test('runs that share a handler process all execute at the same time', async () 
   await expectEchoes('meet', 20);
 });
 
-test('each run of a backlog gets its own result', async () => {
+test('each run of a backlog gets its own result, from a few processes', async () => {
   user.write({ 'echo/app.py': 'def handler(event, context):\n    return event["n"]\n' });
   await user.ok('deploy', 'echo');
-  await expectEchoes('echo', 100);
+  const { size } = await expectEchoes('echo', 100);
+  // One per CPU is the rule. The margin is for an extreme stall, which can pass for waiting.
+  assert.ok(size <= availableParallelism() + 20, `${size} processes`);
 });
 
 test('ten runs with a tenth of a CPU fit on each CPU', async () => {

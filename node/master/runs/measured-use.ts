@@ -26,6 +26,7 @@ export const USE_LIFETIME_MS = 10_000;
 const CALL_LOAD_LIFETIME_MS = 2_000;
 
 interface Estimate {
+  /** As measured, or more while the handler's processes are still multiplying. */
   readonly cpuShare: number;
   readonly memoryBytes: number;
 }
@@ -63,11 +64,15 @@ export class MeasuredUse implements Measurements {
     if (!supports(stateStore.featureLevel, 'budgets')) return;
     const atMs = clock.monotonicMs();
     const cpus = new Map<number, number>();
-    for (const { taskId, domain, cpuShare, memoryBytes, ...use } of uses) {
+    for (const { taskId, domain, cpuShare, minRunCpus = 0, memoryBytes, ...use } of uses) {
       if (use.cpus > 0) cpus.set(domain, (cpus.get(domain) ?? 0) + use.cpus);
       if (cpuShare === null || stateStore.task(taskId) === undefined) continue;
       const reports = this.#reports.get(taskId) ?? new Map();
-      const report = { cpuShare, memoryBytes: memoryBytes ?? ASSUMED_MEMORY_BYTES, atMs };
+      const report = {
+        cpuShare: Math.max(cpuShare, minRunCpus),
+        memoryBytes: memoryBytes ?? ASSUMED_MEMORY_BYTES,
+        atMs,
+      };
       this.#reports.set(taskId, reports.set(keyOf({ node: from, domain }), report));
       this.#estimate(taskId);
     }

@@ -175,4 +175,6 @@ export interface Executor {
   ): Promise<Outcome<ResidentProcess, LaunchFailure>>;
   /** Without it, memory pressure evicts no resident process. */
   readMemory?(): NodeMemory;
+  /** How late this daemon has recently handled events, such as a handler's response. */
+  readLoopDelayMs?(): number;
 }

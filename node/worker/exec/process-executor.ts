@@ -8,6 +8,7 @@ import type { NativeLauncher } from '../../launcher/native-launcher.ts';
 import { Mutex } from '../../lib/mutex.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
+import { LoopDelay } from '../../os/loop-delay.ts';
 import { readNodeMemory } from '../../os/node-memory.ts';
 import { readMemoryBytes } from '../../os/procfs.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
@@ -91,6 +92,7 @@ export class ProcessExecutor implements Executor {
   readonly #searchPath: string;
   readonly #deps: ProcessExecutorDependencies;
   readonly #pipes: PipePool;
+  readonly #loopDelay: LoopDelay;
   readonly #leftovers: CleanupRetry;
   /** Caches search path lookups by name. */
   readonly #found: TtlCache<Promise<Outcome<string, CommandFailure>>>;
@@ -106,6 +108,7 @@ export class ProcessExecutor implements Executor {
     this.#searchPath = options.searchPath;
     this.#deps = dependencies;
     this.#pipes = new PipePool(join(options.directory, '.pipes'));
+    this.#loopDelay = new LoopDelay(dependencies.clock);
     this.#leftovers = new CleanupRetry(dependencies);
     this.#found = ttlCache(FOUND_MS, dependencies.clock);
     if (dependencies.native == null) return;
@@ -210,6 +213,7 @@ export class ProcessExecutor implements Executor {
   async stop(): Promise<void> {
     await this.#warm?.stop();
     this.#leftovers.stop();
+    this.#loopDelay.stop();
     await this.#pipes.stop();
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
@@ -221,6 +225,10 @@ export class ProcessExecutor implements Executor {
   /** Stops the pre-warmed processes of a deleted task. */
   forgetTask(taskId: string): void {
     this.#warm?.forget(taskId);
+  }
+
+  readLoopDelayMs(): number {
+    return this.#loopDelay.readMs();
   }
 
   async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {

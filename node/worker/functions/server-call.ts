@@ -54,6 +54,8 @@ export class ServerCall implements StreamProducer {
       return Promise.resolve(notStarted("the server's process ended before it got the request"));
     }
     this.#sentAtMs = clock.monotonicMs();
+    this.#process.countExecuting(1);
+    this.#cleanups.push(() => this.#process.countExecuting(-1));
     this.#cleanups.push(clock.after(Math.min(timeLimitMs, LONGEST_TIMER_MS), () => this.#onTimeLimit()));
     const endPriority = resident.priority?.begin('call');
     if (endPriority) this.#cleanups.push(endPriority);

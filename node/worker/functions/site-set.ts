@@ -48,7 +48,7 @@ export class SiteSet implements Sites {
       this.#open.values().map((site) => [`${site.order?.taskId} ${site.order?.domain}`, site]),
     );
     const uses: FunctionUse[] = [];
-    for (const { taskId, domain, meter } of pool.families) {
+    for (const { taskId, domain, cpus, concurrency, meter } of pool.families) {
       const cpuMs = meter.takeCpuMs();
       if (cpuMs === null) continue;
       const site = sites.get(`${taskId} ${domain}`);
@@ -57,6 +57,7 @@ export class SiteSet implements Sites {
         ...{ taskId, domain, memoryBytes },
         cpuShare: cpuShare && Math.min(MAX_CPUS, cpuShare),
         cpus: Math.min(MAX_CPUS, cpuMs / Math.max(1, elapsedMs)),
+        minRunCpus: meter.minRunCpus(Math.max(1, cpus), concurrency),
         samples: site?.takeSamples() ?? [],
         ...(site && { processes: Math.min(MAX_INSTANCES, site.usefulProcesses()) }),
       });

@@ -34,11 +34,14 @@ export interface Owner {
 /** What keeps a process from being frozen or evicted. */
 export type Use = 'call' | 'run' | 'exclusive-run';
 
-/** Totals since the handler was loaded. */
+/**
+ * Totals since the handler was loaded. A call counts from when it is sent until its response. The rest of a use, such
+ * as the move into a partition, is the node's time, and would make a handler that computes look as if it waited.
+ */
 export interface Activity {
-  /** Time with at least one use. */
+  /** Time with at least one call. */
   readonly busyMs: number;
-  /** The sum over all uses. */
+  /** The sum over all calls. */
   readonly callMs: number;
   readonly calls: number;
 }
@@ -66,6 +69,7 @@ export class HandlerProcess {
   #owner: Owner | null = null;
   #usedAtMs: number;
   #launchedAtMs: number | null = null;
+  #executing = 0;
   #overlaps = 0;
   #isInterrupted = false;
   #resident: ResidentProcess | null = null;
@@ -82,13 +86,14 @@ export class HandlerProcess {
     this.#usedAtMs = createdAtMs;
     this.session = new Session({
       onReady: () => {
-        this.#usedAtMs = this.#account();
+        this.#usedAtMs = clock.monotonicMs();
         this.#apply({ type: 'ready', startupMs: clock.monotonicMs() - createdAtMs });
         onReady(this);
         this.#owner?.onReady(this);
         this.#settle();
       },
       onRetire: () => this.retire(),
+      onExecuting: (change) => this.countExecuting(change),
       onFault: (fault) => this.kill(fault),
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
@@ -172,8 +177,13 @@ export class HandlerProcess {
     this.#owner = owner;
   }
 
-  acquire(use: Use): void {
+  /** The session counts its own calls. A request to a web server bypasses the session, and must call this. */
+  countExecuting(change: 1 | -1): void {
     this.#account();
+    this.#executing += change;
+  }
+
+  acquire(use: Use): void {
     if (this.runs > 0) this.#overlaps++;
     this.#uses[use]++;
     this.#resident?.thaw();
@@ -184,7 +194,7 @@ export class HandlerProcess {
   }
 
   release(use: Use): void {
-    this.#usedAtMs = this.#account();
+    this.#usedAtMs = this.#clock.monotonicMs();
     this.#uses[use]--;
     this.#settle();
   }
@@ -226,15 +236,13 @@ export class HandlerProcess {
     this.#state = transition(this.#state, event);
   }
 
-  /** Brings `activity` up to now, and returns now. */
-  #account(): number {
+  /** Brings `activity` up to now. */
+  #account(): void {
     const nowMs = this.#clock.monotonicMs();
-    const uses = this.startupMs === null ? 0 : this.#uses.call + this.runs;
     const elapsedMs = nowMs - this.#time.atMs;
-    this.#time.busyMs += Math.min(1, uses) * elapsedMs;
-    this.#time.callMs += uses * elapsedMs;
+    this.#time.busyMs += Math.min(1, this.#executing) * elapsedMs;
+    this.#time.callMs += this.#executing * elapsedMs;
     this.#time.atMs = nowMs;
-    return nowMs;
   }
 
   #settle(): void {

@@ -24,7 +24,7 @@ const OVERHEAD_BYTES = 2 * 1024 ** 2;
 export const NO_MEMORY = 'the node has too little free memory for another handler process';
 
 interface PoolDependencies {
-  readonly launcher: Pick<Executor, 'lendUser' | 'launchResident' | 'readMemory'>;
+  readonly launcher: Pick<Executor, 'lendUser' | 'launchResident' | 'readMemory' | 'readLoopDelayMs'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -33,6 +33,8 @@ interface PoolDependencies {
 interface Family {
   readonly taskId: string;
   readonly domain: number;
+  readonly cpus: number;
+  readonly concurrency: number;
   readonly meter: UseMeter;
   readonly processes: Map<HandlerProcess, { readonly secrets: string; readonly settings: string }>;
 }
@@ -132,7 +134,11 @@ export class ProcessPool {
     const hasRoom = this.makeRoom(order);
     const own = { ...order, runId: `resident${random.id().slice(-16)}`, attempt: 1, parameters: null };
     const key = keyOf(order);
-    const family = this.#families.get(key) ?? { taskId, domain, meter: new UseMeter(), processes: new Map() };
+    const family = this.#families.get(key) ?? {
+      ...{ taskId, domain, cpus: placement.cpus.length, concurrency: scalingOf(order).concurrency },
+      meter: new UseMeter(() => launcher.readLoopDelayMs?.() ?? 0),
+      processes: new Map(),
+    };
     const process = new HandlerProcess(own, placement, {
       launcher,
       clock,

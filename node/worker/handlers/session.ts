@@ -34,6 +34,8 @@ export interface Exchange extends Call {
 interface SessionEvents {
   onReady(): void;
   onRetire(): void;
+  /** A call has been written to the process (1), or its response has arrived (-1). */
+  onExecuting?(change: 1 | -1): void;
   /** The process must be killed. */
   onFault(fault: Fault): void;
   /** Output that belongs to no particular call. */
@@ -163,6 +165,7 @@ export class Session implements ProcessListener {
       if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
       const response = decodeBody(kind, body);
       if (!response.ok) return response;
+      this.#events.onExecuting?.(-1);
       // What the call wrote before its response may still be in the other pipes.
       this.#process?.drainOutput();
       this.#offsets.delete(id);
@@ -187,6 +190,7 @@ export class Session implements ProcessListener {
     const frame = encodeCall(call, call.onSend());
     this.#sentBytes += frame.length;
     this.#offsets.set(call.id, this.#sentBytes);
+    this.#events.onExecuting?.(1);
     this.#process.send(frame);
   }
 }

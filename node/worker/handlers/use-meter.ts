@@ -6,8 +6,14 @@ import type { ProcessSample } from './process-port.ts';
 const MEMORY_MS = 2000;
 /** The kernel updates its totals every few milliseconds, so less busy time says nothing. */
 const MIN_BUSY_MS = 30;
-/** The daemon's own latency looks like waiting. A handler that waits less per call is taken to compute. */
+/**
+ * The time until the daemon reads a response looks like waiting. A handler is taken to compute unless it waits longer
+ * per call than this, plus a multiple of the daemon's mean event loop delay.
+ */
 const MIN_WAIT_MS = 2;
+const LOOP_DELAYS = 4;
+/** Per report, durable runs may start as many processes as the CPUs load in the time of this many calls. */
+const GROWTH_CALLS = 4;
 const MIN_SHARE = 0.001;
 /** Processes read per round, because reading blocks the event loop. */
 const SAMPLED = 4;
@@ -37,17 +43,33 @@ interface Reading {
 
 export class UseMeter {
   readonly #readings = new Map<Metered, Reading>();
-  readonly #sums = { busyMs: 0, callMs: 0, calls: 0, cpuMs: 0, runnableMs: 0 };
+  /** `weightedDelay` is the event loop delay times the busy time for which it was read. */
+  readonly #sums = { busyMs: 0, callMs: 0, calls: 0, cpuMs: 0, runnableMs: 0, weightedDelay: 0 };
   #start = { startMs: 0, startShare: 1 };
+  #startCpuMs = 0;
   #memoryBytes: number | null = null;
+  readonly #readLoopDelayMs: () => number;
+
+  constructor(readLoopDelayMs: () => number = () => 0) {
+    this.#readLoopDelayMs = readLoopDelayMs;
+  }
 
   get estimate(): Estimate {
-    const { busyMs, runnableMs, calls } = this.#sums;
+    const { busyMs, runnableMs, calls, weightedDelay } = this.#sums;
     const callMs = this.#sums.callMs / Math.max(1, calls);
     const share = Math.max(MIN_SHARE, runnableMs / busyMs);
-    const waits = callMs * (1 - share) >= MIN_WAIT_MS;
+    const waits = callMs * (1 - share) >= MIN_WAIT_MS + (LOOP_DELAYS * weightedDelay) / busyMs;
     const cpuShare = busyMs < MIN_BUSY_MS ? null : waits ? share : Math.max(1, share);
     return { cpuShare, callMs, ...this.#start, memoryBytes: this.#memoryBytes };
+  }
+
+  /**
+   * The least CPU that a durable run must reserve, so that the runs placed until the next report start only processes
+   * that pay for their start. Otherwise a backlog of runs that each wait for 5 ms would get a process for every run.
+   */
+  minRunCpus(cpus: number, concurrency: number): number {
+    const growth = (cpus * GROWTH_CALLS * this.estimate.callMs) / Math.max(1, this.#startCpuMs);
+    return cpus / (concurrency * (this.#readings.size + Math.max(cpus, growth)));
   }
 
   /** As last read; 0 before that. */
@@ -59,8 +81,11 @@ export class UseMeter {
   add(process: Metered, nowMs: number): void {
     const sample = this.#read(process);
     this.#readings.set(process, { activity: process.activity, sample, reportedMs: 0 });
+    // This starts the measurement of the delay before the first call.
+    this.#readLoopDelayMs();
     const startMs = nowMs - (process.launchedAtMs ?? nowMs);
     const runnableMs = sample === null ? startMs : sample.cpuMs + sample.queuedMs;
+    this.#startCpuMs = sample?.cpuMs ?? startMs;
     this.#start = { startMs, startShare: startMs > 0 ? Math.min(1, runnableMs / startMs) : 1 };
   }
 
@@ -108,7 +133,14 @@ export class UseMeter {
     const callMs = activity.callMs - reading.activity.callMs;
     const calls = activity.calls - reading.activity.calls;
     const kept = Math.exp(-busyMs / MEMORY_MS);
-    const added = { busyMs, callMs, calls, cpuMs, runnableMs };
+    const added = {
+      busyMs,
+      callMs,
+      calls,
+      cpuMs,
+      runnableMs,
+      weightedDelay: busyMs * this.#readLoopDelayMs(),
+    };
     for (const key of Object.keys(added) as (keyof typeof added)[])
       this.#sums[key] = this.#sums[key] * kept + added[key];
     Object.assign(reading, { activity, sample });

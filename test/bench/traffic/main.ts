@@ -16,7 +16,7 @@ import { batch } from './batch.ts';
 import { logging } from './logging.ts';
 import { mix } from './mix.ts';
 import { busy, guarantee, quiet } from './partitions.ts';
-import { burst, chain, compute, quota } from './scaling.ts';
+import { backlog, burst, chain, compute, quota } from './scaling.ts';
 import { type Figure, isMet, type Scenario, type Settings } from './scenario.ts';
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -24,6 +24,8 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'burst-python-durable': burst('work.py', true),
   'burst-node': burst('work.mjs', false),
   'burst-node-durable': burst('work.mjs', true),
+  'backlog-empty': backlog(0, 4),
+  'backlog-short': backlog(10, 20),
   'chain-recursive': chain('a', 'a', 'a'),
   'chain-distinct': chain('a', 'b', 'c'),
   compute,

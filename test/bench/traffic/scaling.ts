@@ -1,10 +1,11 @@
 /** Scenarios on one node that test how many processes a function gets. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { prng } from '../../simulation/prng.ts';
 import { periodic } from './arrivals.ts';
 import { call, countProcesses, isServed, latencyAt, repeatFor, replay, tally } from './calls.ts';
 import { figure, NONE, type Scenario, scaled } from './scenario.ts';
-import { deploy, deployCopies, type HandlerFile, startNode } from './testbed.ts';
+import { deploy, deployCopies, firstCpus, type HandlerFile, startNode } from './testbed.ts';
 
 export function burst(file: HandlerFile, durable: boolean): Scenario {
   return async (settings) => {
@@ -22,6 +23,34 @@ export function burst(file: HandlerFile, durable: boolean): Scenario {
         ...tally(outcomes),
         figure('last response after', lastMs / 1000, 's', { relation: '<=', value: 5 }),
         figure('processes', countProcesses(outcomes), ''),
+      ],
+    };
+  };
+}
+
+/** Short durable runs beside other programs that want every CPU. */
+export function backlog(waitMs: number, maxProcesses: number): Scenario {
+  return async (settings) => {
+    await using node = await startNode(settings, 2, ['--llc', 'emulated']);
+    await deploy(node, 'short', 'work.py');
+    using competitors = new DisposableStack();
+    const cpus = (await firstCpus(2)).join();
+    for (let left = 3; left > 0; left--)
+      competitors.use(
+        spawn('taskset', ['--cpu-list', cpus, 'sh', '-c', 'while :; do :; done'], { stdio: 'ignore' }),
+      );
+    const count = scaled(100, settings);
+    const options = { durable: true, dueMs: performance.now() };
+    const event = waitMs > 0 ? { wait_ms: waitMs } : {};
+    const outcomes = await Promise.all(
+      Array.from({ length: count }, () => call(node, 'short', event, options)),
+    );
+    return {
+      setup: `${count} simultaneous durable calls that wait ${waitMs} ms, beside three busy loops; two CPUs, emulated resctrl`,
+      figures: [
+        ...tally(outcomes),
+        figure('last response after', latencyAt(outcomes, 1) / 1000, 's'),
+        figure('processes', countProcesses(outcomes), '', { relation: '<=', value: maxProcesses }),
       ],
     };
   };

@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { LoopDelay } from '../../../node/os/loop-delay.ts';
 import { readNodeMemory } from '../../../node/os/node-memory.ts';
 import { sampleTree } from '../../../node/worker/exec/resident/sample.ts';
 import { EVICTED, INSTANCE_STOPPED } from '../../../node/worker/handlers/faults.ts';
@@ -13,8 +14,8 @@ import { type Metered, UseMeter } from '../../../node/worker/handlers/use-meter.
 
 const MIB = 1024 ** 2;
 
-function metered() {
-  const meter = new UseMeter();
+function metered(loopDelayMs = 0) {
+  const meter = new UseMeter(() => loopDelayMs);
   const sample = { cpuMs: 40, queuedMs: 10, memoryBytes: MIB, isRunnable: false };
   const activity = { busyMs: 0, callMs: 0, calls: 0 };
   const process = {
@@ -52,6 +53,49 @@ test('time on the run queue is not waiting, and loading is not part of a call', 
 
 test('a very short handler counts as computing, and a very short measurement as none', () => {
   assert.deepEqual([metered().work(1000, 2000, 100), metered().work(20, 0, 0)], [1, null]);
+});
+
+test('the delay of a slow daemon is not waiting', () => {
+  assert.deepEqual([metered(10).work(1000, 50, 10), metered(1).work(1000, 50, 10)], [1, 0.01]);
+  assert.equal(metered(10).work(1000, 1, 10), 0.01);
+});
+
+test('durable runs may start many processes at once only if their calls are long', () => {
+  const runsOnTwoCpus = (callMs: number, concurrency = 1): number => {
+    const { meter, work } = metered();
+    work(1000, 1000 / callMs, 1);
+    return Math.round(2 / meter.minRunCpus(2, concurrency));
+  };
+  assert.deepEqual(
+    [runsOnTwoCpus(5), runsOnTwoCpus(5, 10), runsOnTwoCpus(100), runsOnTwoCpus(1000)],
+    [3, 30, 21, 201],
+  );
+});
+
+test('the event loop delay weights stalls by their length, fades, and is measured only on demand', () => {
+  const timers: (() => void)[] = [];
+  let nowMs = 0;
+  const delay = new LoopDelay({
+    monotonicMs: () => nowMs,
+    after: (_, task) => {
+      timers.push(task);
+      return () => undefined;
+    },
+  });
+  const fire = (afterMs: number): void => {
+    nowMs += afterMs;
+    timers.pop()?.();
+  };
+  assert.equal(delay.readMs(), 0);
+  fire(21);
+  assert.equal(delay.readMs(), 0);
+  nowMs += 221;
+  const duringStall = delay.readMs();
+  assert.ok(duringStall > 80 && duringStall < 100, `${duringStall}`);
+  for (let probe = 0; probe < 300 && delay.readMs() >= 0; probe++) fire(20);
+  assert.ok(delay.readMs() < 1);
+  for (let probe = 0; probe < 60; probe++) fire(20);
+  assert.equal(timers.length, 0);
 });
 
 test('a process that has not had a CPU yet is not taken to wait', () => {

@@ -52,6 +52,15 @@ test('the first measurement starts the queued runs of a burst, down to the floor
   );
 });
 
+test('a backlog grows no faster than its node finds new processes worth starting', async () => {
+  const { submit, report, placed } = cluster();
+  await submit(100);
+  await report({ minRunCpus: 0.25 });
+  assert.equal(placed().length, 8);
+  await report({ minRunCpus: 0.1 });
+  assert.equal(placed().length, 20);
+});
+
 test('runs in progress count a whole CPU again once their handler computes', async () => {
   const { submit, report, placed, apply, clock, scheduler } = cluster();
   await report({ cpuShare: 0.25 });

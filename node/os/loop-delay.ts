@@ -1,0 +1,58 @@
+/** Measures how late the event loop handles an event, whether it was busy or had no CPU. */
+import type { Clock } from '../lib/ports.ts';
+
+const PROBE_MS = 20;
+/** Timers are rounded to whole milliseconds. */
+const ROUNDING_MS = 1;
+/** Delays fade over this time. */
+const MEMORY_MS = 1000;
+/** Probing stops this long after the last reading, so that an idle node does not wake up for it. */
+const LINGER_MS = 1000;
+
+export class LoopDelay {
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  /** Each probe is weighted by the time that it covers, because a long stall delays more events than a short one. */
+  #weighted = { delayMs: 0, weight: 0 };
+  #readAtMs = 0;
+  /** Null while it is not probing. */
+  #probe: { readonly dueAtMs: number; readonly cancel: () => void } | null = null;
+
+  constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  /** The recent mean, including a stall that is in progress. The first reading starts the measurement. */
+  readMs(): number {
+    this.#readAtMs = this.#clock.monotonicMs();
+    if (this.#probe === null) {
+      this.#weighted = { delayMs: 0, weight: 0 };
+      this.#schedule();
+    }
+    const { delayMs, weight } = this.#withProbe();
+    return delayMs / weight;
+  }
+
+  stop(): void {
+    this.#probe?.cancel();
+    this.#probe = null;
+  }
+
+  #schedule(): void {
+    const cancel = this.#clock.after(PROBE_MS, () => {
+      this.#weighted = this.#withProbe();
+      this.#probe = null;
+      if (this.#clock.monotonicMs() - this.#readAtMs < LINGER_MS) this.#schedule();
+    });
+    this.#probe = { dueAtMs: this.#clock.monotonicMs() + PROBE_MS, cancel };
+  }
+
+  #withProbe(): { delayMs: number; weight: number } {
+    const nowMs = this.#clock.monotonicMs();
+    const lateMs = Math.max(0, nowMs - (this.#probe?.dueAtMs ?? nowMs) - ROUNDING_MS);
+    const coveredMs = PROBE_MS + lateMs;
+    const kept = Math.exp(-coveredMs / MEMORY_MS);
+    const { delayMs, weight } = this.#weighted;
+    // An event that arrives during a stall waits for half of it on average.
+    return { delayMs: delayMs * kept + (lateMs * lateMs) / 2, weight: weight * kept + coveredMs };
+  }
+}
