@@ -1,47 +1,45 @@
 import { mean } from '../protocols/schema/statistics.ts';
 /**
- * Which way count a benchmark measures next, so that a curve is known after fewer executions than one per way. Pure.
+ * Chooses the way count that a benchmark measures next, so that it needs fewer executions than one per way. Pure.
  *
- * More cache never slows a program down (an LRU cache of k ways holds what one of k - 1 holds: Mattson et al., 1970),
- * so between two measured points the truth lies between their times. That bounds the error of a straight line between
- * them: this is how flats cost nothing and a cliff is cornered by bisection. Slopes would need every point by that
- * bound alone, so an interval is also known once its neighbours lie on one line with it and what could hide in it is
- * small.
+ * More cache never slows a program down, because an LRU cache of k ways contains everything that one of k - 1 ways
+ * does (Mattson et al., 1970). The true time between two measured points therefore lies between their times, which
+ * bounds the error of linear interpolation. Flat parts need no further points, and a cliff is found by bisection. By
+ * that bound alone a slope would need every point, so an interval also counts as resolved if it is collinear with its
+ * neighbours and its bound is small.
  */
 
 export interface SampledPoint {
   readonly ways: number;
-  /** Raw samples, seconds, one an execution. */
+  /** Raw samples in seconds, one per execution. */
   readonly seconds: readonly number[];
 }
 
 export interface AdaptiveOptions {
-  /** An instrument that gives the same number twice: no execution is repeated. */
+  /** True if the profiler always gives the same result, so that no execution needs repeating. */
   readonly deterministic: boolean;
-  /** Error that the curve may have, as a share of the time itself. @default 0.03 */
+  /** The acceptable relative error of the curve. @default 0.03 */
   readonly tolerance?: number;
-  /** Executions that the whole curve may take. @default 48 */
+  /** The execution limit for the whole curve. @default 48 */
   readonly maxExecutions?: number;
-  /** Executions that one point may take. @default 5 */
+  /** The execution limit for one point. @default 5 */
   readonly maxSamples?: number;
 }
 
-/** Two samples of one point say nothing of its spread that one could rely on. */
+/** Two samples are too few for a reliable estimate of a point's variance. */
 const MIN_SAMPLES = 3;
-/**
- * What may hide between points that lie on one line, in tolerances: so much a falling curve may be wrong by anywhere.
- */
+/** The largest error bound of an interval between collinear points, in tolerances. It is the worst-case error. */
 const HIDDEN = 6;
-/** Beyond this ratio of its ends an interval is cut in the geometric middle: curves bend where cache is scarce. */
+/** An interval whose ends exceed this ratio is split at its geometric mean, because curves bend most at few ways. */
 const WIDE = 4;
-/** Of the time with all ways: the slowdown that most runs may have. */
+/** The default slowdown limit of a run. */
 const DECISIVE_LEVEL = 1.05;
 
 interface Point {
   readonly ways: number;
-  /** Mean time relative to that with all ways. */
+  /** The mean time, relative to the time with all ways. */
   readonly level: number;
-  /** Standard error of `level`; 0 for a deterministic instrument. */
+  /** The standard error of `level`. It is 0 for a deterministic profiler. */
   readonly error: number;
   readonly samples: number;
 }
@@ -49,13 +47,13 @@ interface Point {
 interface Interval {
   readonly from: Point;
   readonly to: Point;
-  /** What a straight line may be wrong by at most, as a share of the time. */
+  /** The largest possible relative error of linear interpolation in this interval. */
   readonly bound: number;
 }
 
 /**
- * The way count to execute next (1 to `ways`; one that was measured already when its spread is too large), or null when
- * the curve is known or the executions are used up.
+ * Returns the way count to measure next, from 1 to `ways`. A point is repeated if its variance is too large. Returns
+ * null when the curve is resolved or the execution limit is reached.
  */
 export function nextWays(
   points: readonly SampledPoint[],
@@ -74,7 +72,7 @@ export function nextWays(
     if (uncertain !== null) return uncertain.ways;
   }
   const unknown = intervals(curve).filter((interval) => !isKnown(interval, curve, tolerance));
-  // Where a run with the usual allowance gets its ways from is measured first: who stops early knows that at least.
+  // First refine the interval that crosses the default slowdown limit, in case the benchmark stops early.
   const decisive = unknown.find(({ from, to }) => from.level > DECISIVE_LEVEL && to.level <= DECISIVE_LEVEL);
   const next =
     decisive ??
@@ -99,7 +97,7 @@ function toCurve(points: readonly SampledPoint[], deterministic: boolean): Point
   }));
 }
 
-/** The point whose mean is the least certain of those that may be executed again and need it. */
+/** Of the points that need another sample and may have one, returns the one with the fewest samples. */
 function leastCertain(curve: readonly Point[], maxSamples: number, tolerance: number): Point | null {
   const wanting = curve.filter(
     ({ samples, error, level }) =>
@@ -116,7 +114,7 @@ function intervals(curve: readonly Point[]): Interval[] {
     const from = curve[index] as Point;
     const gap = to.ways - from.ways;
     if (gap < 2) return [];
-    // Of a difference that the spread explains nothing is hidden.
+    // The part of the difference that noise explains does not count towards the bound.
     const drop = Math.max(0, Math.abs(from.level - to.level) - 2 * Math.hypot(from.error, to.error));
     return [{ from, to, bound: (drop * (1 - 1 / gap)) / Math.min(from.level, to.level) }];
   });
@@ -129,7 +127,7 @@ function isKnown(interval: Interval, curve: readonly Point[], tolerance: number)
   return bends.length > 0 && Math.max(...bends) <= tolerance;
 }
 
-/** How far a point lies from the straight line between its neighbours, as a share of its time; null at the ends. */
+/** A point's relative distance from the line between its neighbours. Null for the first and last points. */
 function bendAt(point: Point, curve: readonly Point[]): number | null {
   const index = curve.indexOf(point);
   const left = curve[index - 1];
@@ -144,7 +142,7 @@ function between(from: number, to: number): number {
   return Math.min(to - 1, Math.max(from + 1, Math.round(middle)));
 }
 
-/** Infinite for a single sample: nothing is known of its spread. */
+/** Returns Infinity for a single sample, whose variance is unknown. */
 function standardError(values: readonly number[]): number {
   if (values.length < 2) return Number.POSITIVE_INFINITY;
   const centre = mean(values);

@@ -1,42 +1,38 @@
 /**
- * Valgrind's simulated cache as this project uses it: what is simulated, how its output files are read (manual, section
- * "Cachegrind Output File Format") and what a miss costs. The profiler of a node and the dataset both measure by it.
- * Pure.
+ * Valgrind's cache simulation: the simulated caches, a parser for the output (see "Cachegrind Output File Format" in
+ * the manual) and the cost of a miss. Both the nodes' profiler and the data set use it. Pure.
  */
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { printable } from '../protocols/schema/text.ts';
 
 /**
- * `--I1` and `--D1`: a first-level cache as most CPUs have had it for long; the same everywhere, so that curves can be
- * compared.
+ * The value of `--I1` and `--D1`: a typical L1 cache. It is the same on every machine, so that curves are comparable.
  */
 export const L1_CACHE = '32768,8,64';
 export const LINE_BYTES = 64;
 
 /** Totals of one process. */
 export interface CachegrindSummary {
-  /** The last-level cache that was really simulated. */
+  /** The last-level cache that valgrind actually simulated. */
   readonly llBytes: number;
   readonly llWays: number;
-  /** As it was started. */
+  /** The process's command line. */
   readonly command: string;
   readonly iRefs: number;
   readonly l1Misses: number;
   readonly llMisses: number;
 }
 
-/** The estimate of callgrind's "cycle estimation" (Callgrind manual): what a miss costs, in cycles. */
+/** The cost of a miss in cycles, from "cycle estimation" in the Callgrind manual. */
 const L1_MISS_CYCLES = 10;
 const LL_MISS_CYCLES = 100;
-/** Cycles become seconds on a machine of 1 GHz: only their ratio means something. */
+/** Cycles are converted to seconds at 1 GHz. Only ratios of the results are meaningful. */
 export const CYCLES_PER_SECOND = 1e9;
 
-/** It stands in a note for people. */
+/** The command is truncated to this length for display. */
 const MOST_COMMAND_CHARACTERS = 120;
 
-/**
- * Null when the file is cut short or of another tool. The columns are those of --cache-sim=yes without --branch-sim.
- */
+/** Parses the output of --cache-sim=yes without --branch-sim. Returns null if it is truncated or from another tool. */
 export function parseSummary(file: {
   readonly head: string;
   readonly tail: string;
@@ -55,7 +51,7 @@ export function parseSummary(file: {
   };
 }
 
-/** In words, for whoever reads measurements without this code. */
+/** The cost formula as text, for the data set's sidecar file. */
 export const FORMULA = `exec_time = (I refs + ${L1_MISS_CYCLES} * L1 misses + ${LL_MISS_CYCLES} * LL misses) / 1e9; misses are those of instructions, reads and writes`;
 
 export interface CycleEstimate {
@@ -70,7 +66,7 @@ export interface CycleEstimate {
 
 type Counts = Pick<CachegrindSummary, 'iRefs' | 'l1Misses' | 'llMisses'>;
 
-/** Of all processes of a program together. */
+/** Estimates the total time of all processes of a program. */
 export function estimate(summaries: readonly Counts[]): CycleEstimate {
   const sum = (count: (summary: Counts) => number): number =>
     summaries.reduce((total, summary) => total + count(summary), 0);
@@ -81,7 +77,7 @@ export function estimate(summaries: readonly Counts[]): CycleEstimate {
   return { seconds: cycles / CYCLES_PER_SECOND, counts: { cycles, iRefs, l1Misses, llMisses } };
 }
 
-/** Null for one process. */
+/** Counts the processes and finds the busiest. Returns null for a single process. */
 export function censusOf(
   summaries: readonly (Counts & Pick<CachegrindSummary, 'command'>)[],
 ): ProcessCensus | null {

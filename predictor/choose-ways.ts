@@ -1,27 +1,26 @@
-/** From a predicted curve to a number of ways. Pure. */
+/** Chooses a number of ways from a predicted curve. Pure. */
 import { expectedAbove, probabilityAbove } from './slowdown-tail.ts';
 import { allocatableTarget, reserveSlowdown } from './system-reserve.ts';
 import type { Prediction } from './types.ts';
 
-/** Below so many free ways in the cluster generosity no longer shrinks (the original's constant). */
+/** Generosity stops shrinking below this many free ways in the cluster. The value is the original Fsched's. */
 const SCARCE_WAYS = 20;
-/** A run may take so much longer than with the full cache, when its request doesn't say. */
+/** The slowdown limit, relative to the full cache, of a request that sets none. */
 export const DEFAULT_MAX_SLOWDOWN = 1.05;
-/** How sure `atMost` is. */
+/** The confidence level of `atMost`. */
 export const DEFAULT_CONFIDENCE = 0.9;
 /**
- * What is risked against what is spent, both in shares of the cache: a run that is slower than allowed is as bad as so
- * many caches. Above 1, so that what is certain to be too slow is never taken; `npm run predictor:trade-off` plots
- * other values.
+ * The cost of exceeding the slowdown limit, in units of the whole cache. It must be above 1, so that a way count that
+ * is certainly too slow is never chosen. `npm run predictor:trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
-/** For each time its own length that a run is slower beyond what is allowed, in caches. */
+/** The further cost per unit of slowdown beyond the limit, in units of the whole cache. */
 const EXCESS_RISK = 1.25;
 
 /**
- * The slope at which more cache stops being worth it: slowdown per way, negative.
- * The original's formula, `-1 / (max(free, 20) / 2)`, read as *relative* time per way: with 20 free ways a
- * way must save 10 % of the function's own time, with 200 free ways 1 %.
+ * The slope (slowdown per way, negative) at which another way stops being worthwhile. It is the original Fsched's
+ * formula, `-1 / (max(free, 20) / 2)`, applied to relative time: a way must save 10 % of the function's time with 20
+ * free ways, and 1 % with 200.
  */
 export function generosity(freeWays: number): number {
   return -1 / (Math.max(freeWays, SCARCE_WAYS) / 2);
@@ -30,13 +29,13 @@ export function generosity(freeWays: number): number {
 export interface ChoiceOptions {
   /** At least 1. @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
-  /** Slowdown per way, negative (see `generosity`). @default nothing beyond what is needed */
+  /** The slope that justifies a spare way (see `generosity`). @default no spare ways */
   readonly price?: number;
   /** Above 1; see `DEFAULT_RISK`. @default DEFAULT_RISK */
   readonly risk?: number;
-  /** Of `atMost`, within (0, 1). @default DEFAULT_CONFIDENCE */
+  /** The confidence level of `atMost`, in (0, 1). @default DEFAULT_CONFIDENCE */
   readonly confidence?: number;
-  /** No more are taken, whatever is needed: for functions of which only the time is known. @default any number */
+  /** A cap on the ways, for functions of which only the run time is known. @default no cap */
   readonly most?: number;
   /** Makes `maxSlowdown`, `expected` and `atMost` relative to a cache with this many more ways. @default 0 */
   readonly reservedWays?: number | undefined;
@@ -44,32 +43,34 @@ export interface ChoiceOptions {
 
 export interface WayChoice {
   readonly ways: number;
-  /** What it takes to stay within the allowed slowdown, as far as can be told. */
+  /** The ways that are predicted to be necessary to meet the slowdown limit. */
   readonly needed: number;
   /** Expected slowdown with `ways`. */
   readonly expected: number;
-  /** With probability `confidence` the slowdown is at most this; `expected` where no uncertainty is known. */
+  /** The slowdown is at most this with probability `confidence`. It equals `expected` if no uncertainty is known. */
   readonly atMost: number;
-  /** Probability that the slowdown with `ways` is more than is aimed at; 0 or 1 where no uncertainty is known. */
+  /** The probability that the slowdown with `ways` exceeds the target. It is 0 or 1 if no uncertainty is known. */
   readonly risk: number;
-  /** One sentence for people. */
+  /** A human-readable explanation. */
   readonly why: string;
 }
 
 type Believed = Pick<Prediction, 'slowdown' | 'quantiles'> &
   Partial<Pick<Prediction, 'tail' | 'calibration'>>;
 
-/** What to aim at so that the slowdown stays within `maxSlowdown`: less while nobody knows what a miss costs. */
+/**
+ * The target that keeps the slowdown within `maxSlowdown`. It is stricter while the cost of a miss is uncalibrated.
+ */
 export const aimedSlowdown = (
   maxSlowdown: number,
   { calibration }: Partial<Pick<Prediction, 'calibration'>>,
 ): number => 1 + (maxSlowdown - 1) * (calibration?.aim ?? 1);
 
 /**
- * The ways that stay within the allowed slowdown: of a curve that is certain the fewest, of an uncertain one those
- * whose share of the cache and risk of being too slow are least together. Then as many more as bring, each of them, at
- * least what generosity asks for.
- * @param prediction of at least one way
+ * Chooses the ways that meet the slowdown limit. For an exact curve these are the fewest. For an uncertain one, they
+ * minimize the share of the cache plus the cost of the risk of being too slow. Spare ways are then added as long as
+ * they save at least `price` each.
+ * @param prediction must cover at least one way
  */
 export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): WayChoice {
   const maxSlowdown = options.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
@@ -87,7 +88,7 @@ export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): W
     ways,
     needed,
     expected: expected * reserve,
-    // Of few that are very slow the mean knows more than the quantile.
+    // With a rare but very large slowdown, the mean can exceed the quantile.
     atMost: Math.max(expected, sure) * reserve,
     risk,
     why:
@@ -104,8 +105,8 @@ export function exceedings({ slowdown, tail }: Believed, maxSlowdown: number): n
 }
 
 /**
- * The slowdown that is not exceeded with probability `level`, for 1..n ways: between two known quantiles on a straight
- * line, beyond the outermost the outermost. The expected curve where no quantiles are known.
+ * The `level` quantile of the slowdown, for 1..n ways. It interpolates linearly between the known quantiles and is
+ * clamped to the outermost. Without quantiles, it is the expected curve.
  */
 export function quantileCurve(
   { slowdown, quantiles }: Pick<Prediction, 'slowdown' | 'quantiles'>,
@@ -123,7 +124,7 @@ export function quantileCurve(
   });
 }
 
-/** @returns from 1 to all; all when nothing else will do */
+/** Returns the way count with the least cost, or all ways if no smaller count is cheaper. */
 function leastCost(prediction: Believed, maxSlowdown: number, risk: number): number {
   const { slowdown, tail } = prediction;
   const all = Math.max(1, slowdown.length);
@@ -139,7 +140,7 @@ function leastCost(prediction: Believed, maxSlowdown: number, risk: number): num
   return best.ways;
 }
 
-/** More ways as long as the steepest further stretch of the curve saves at least the price for each of them. */
+/** Adds ways as long as the steepest remaining segment of the curve saves at least `price` per way. */
 function stretch(slowdown: readonly number[], needed: number, price: number): number {
   for (let ways = needed; ; ) {
     let steepest = { ways, slope: 0 };

@@ -1,10 +1,9 @@
 /**
- * What a task's benchmarks and the times of its runs say, as curves for the predictor. Pure, and blind to the order of
- * what it is given.
+ * Turns a task's benchmarks and run times into curves for the predictor. Pure, and independent of the input order.
  *
- * Times of runs in held ways are points of curves (`run`); where nothing held the ways they only say how long it takes
- * (`wallclock`). After a change of behaviour (see `change.ts`) what was measured before it counts for less with every
- * run and every day, and in the end for nothing. Levels are never mixed in one curve: before and after are two curves.
+ * The times of runs with enforced ways become points of cache curves (`run`). The times of other runs give only the
+ * duration (`wallclock`). After a change of behaviour (see `change.ts`), earlier measurements lose weight with every
+ * run and every day, until they are dropped. Times from before and after a change never share a curve.
  */
 import { type Change, changeOf } from '../protocols/schema/change.ts';
 import { withoutOutliers } from './robust.ts';
@@ -18,52 +17,49 @@ export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reus
   readonly cpuModel: string;
   readonly measuredAtMs: number;
   readonly points: MeasuredCurve['points'];
-  /** With more ways than its cache has. */
+  /** Simulated points with more ways than the cache has. */
   readonly beyond?: MeasuredCurve['points'];
-  /** Of memory, that the program got by itself; absent: not known. */
+  /** The memory pages that the program faulted in without profiling. Absent if unknown. */
   readonly pages?: number;
   /** Present if its times are of a handler call, without start-up. */
   readonly calls?: number;
 }
 
-/** The task takes another time than what was believed. */
+/** A change in the task's run times at one input size. */
 export interface Drift extends Change {
   readonly inputSize: number;
 }
 
 export interface Evidence {
   readonly curves: readonly MeasuredCurve[];
-  /** The latest; null: none, or benchmarked again since. */
+  /** The latest drift. Null if there is none, or if the task has been benchmarked again since. */
   readonly drift: Drift | null;
 }
 
 /**
- * Curves that the predictor is given at most: what sees the cache first, then what counts the most, then the newest.
+ * The most curves that the predictor gets. Times of unenforced runs are dropped first, then the lightest and oldest.
  */
 export const MOST_CURVES = 64;
-/** Samples of one point at most: the latest. */
+/** Only this many of a point's latest samples are used. */
 export const MOST_SAMPLES = 16;
 
 const DAY_MS = 86_400_000;
-/** What was measured before a change counts for half after so long, or after so many runs since. */
+/** The weight of a measurement from before a change halves after this time, and after this many runs. */
 const HALF_LIFE_MS = DAY_MS;
 const HALF_LIFE_RUNS = 16;
-/** What counts for less than this counts for nothing. */
+/** Curves with less weight than this are dropped. */
 const LEAST_WEIGHT = 1 / 8;
-/**
- * Where nothing held the ways the neighbours may have changed, and not the task: what saw the cache is doubted, never
- * silenced.
- */
+/** Without enforced ways, a drift may come from other runs and not from the task, so cache curves keep this weight. */
 const LEAST_CACHE_WEIGHT_UNHELD = 1 / 2;
-/** Runs of a size that took as long as before show that a change elsewhere isn't one of theirs. */
+/** This many runs of a size without a drift show that a drift at another size does not affect it. */
 const UNCHANGED_RUNS = 3;
 /** A run's time includes the round trip to the runtime, which would make a shorter call look as if it had changed. */
 const MIN_COMPARED_CALL_SECONDS = 0.05;
 
-/** The instrument whose seconds are the same as those of runs. */
+/** The profiler whose times are comparable to those of runs with or without enforced ways. */
 const instrumentOf = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
 
-/** @param runs each with another input size or command; not changed later: what was made of them is remembered */
+/** @param runs one entry per input size and command. Results are cached by identity, so do not mutate the entries */
 export function evidenceOf(
   profiles: readonly EvidenceProfile[],
   runs: readonly EvidenceRuns[],
@@ -77,7 +73,7 @@ export function evidenceOf(
     ...watched.flatMap((each) => agedRuns(each, fading(each.inputSize, drifts, watched, nowMs))),
   ].toSorted(byMerit);
   const kept = aged.filter(({ weight }) => weight >= LEAST_WEIGHT);
-  // Old news of a task are better than none: it isn't one that was never benchmarked.
+  // Keep one stale benchmark, so that the task is not treated as if it had never been benchmarked.
   const last = aged.find(({ origin }) => origin === 'benchmark');
   if (last && !kept.some(({ origin }) => origin === 'benchmark')) {
     kept.splice(MOST_CURVES - 1, Number.POSITIVE_INFINITY, { ...last, weight: LEAST_WEIGHT });
@@ -88,7 +84,7 @@ export function evidenceOf(
   return { curves, drift: unresolved ?? null };
 }
 
-/** One sentence for people. */
+/** Describes a drift and its remedy for users. */
 export function describeDrift(drift: Drift): string {
   const { beforeSeconds, afterSeconds, ways, inputSize, held } = drift;
   const slower = afterSeconds > beforeSeconds;
@@ -107,7 +103,7 @@ function usableProfile(profile: EvidenceProfile): EvidenceProfile {
   return { ...profile, points: points.toSorted((a, b) => a.ways - b.ways || compare(a, b)) };
 }
 
-/** By what is written, so that the order in which things are given doesn't matter. */
+/** A tie-breaker that compares by JSON text, so that the result does not depend on the input order. */
 function compare(left: unknown, right: unknown): number {
   const [a, b] = [JSON.stringify(left), JSON.stringify(right)];
   return a < b ? -1 : Number(a > b);
@@ -116,7 +112,7 @@ function compare(left: unknown, right: unknown): number {
 const latestFirst = (left: Drift, right: Drift): number =>
   right.sinceMs - left.sinceMs || left.inputSize - right.inputSize || compare(left, right);
 
-/** What the times have shown by themselves, or in comparison with a benchmark in seconds of the same kind. */
+/** The latest drift, either within the run times or between them and a benchmark with comparable times. */
 function driftOf(
   { inputSize, change, warm, isCpuTime, series }: Watched,
   profiles: readonly EvidenceProfile[],
@@ -148,10 +144,10 @@ function changeSince(
   return changeOf({ ways, held, times: since }, point.seconds);
 }
 
-/** From when on things are as they are now, and how much those before still count. */
+/** The time of a change, and the weights of the measurements from before it. */
 interface Fading {
   readonly sinceMs: number;
-  /** Of what only tells the time, and of what saw the cache. */
+  /** The weights of curves that give only the duration, and of those that depend on the cache. */
   readonly timeWeight: number;
   readonly cacheWeight: number;
 }
@@ -186,7 +182,7 @@ interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
   readonly atMs: number;
 }
 
-/** Times that say nothing of cache come last, however new: there is one for each size that ever ran. */
+/** Times without cache information sort last, however new, because there is one such curve for every size that ran. */
 const tellsTimeOnly = ({ origin, profiler }: AgedCurve): number =>
   Number(origin === 'run' && !seesCache({ profiler }));
 
@@ -210,13 +206,13 @@ function agedProfile(profile: EvidenceProfile, fade: Fading | null): AgedCurve {
   return { inputSize, profiler, wayBytes, points, ...simulation, origin: 'benchmark', weight, atMs };
 }
 
-/** What was made of the runs before, by the side of which change. */
+/** Caches the curves of each set of runs, with the time of the change at which they were split. */
 const agedBefore = new WeakMap<
   Watched,
   { readonly sinceMs: number | null; readonly curves: readonly AgedCurve[] }
 >();
 
-/** A curve for each machine, held or not, and for each side of the change. */
+/** Returns one curve for each machine, enforcement and side of the change. */
 function agedRuns(watched: Watched, fade: Fading | null): AgedCurve[] {
   const sinceMs = fade?.sinceMs ?? null;
   const known = agedBefore.get(watched);
@@ -268,7 +264,7 @@ const toCurve = ({ atMs: _, ...curve }: AgedCurve, pages: number | undefined): M
   ...(pages !== undefined && { pages }),
 });
 
-/** By input size; of several the last. */
+/** Page counts by input size. The last entry for a size wins. */
 const footprintsOf = (
   all: readonly Pick<EvidenceRuns, 'inputSize' | 'pages'>[],
 ): ReadonlyMap<number, number> =>

@@ -1,4 +1,4 @@
-/** Draws an explained prediction as SVG: a figure that explains itself, in light and in dark. Pure. */
+/** Draws a prediction and its evidence as a self-contained SVG figure, with light and dark themes. Pure. */
 import { quantileCurve } from './choose-ways.ts';
 import { dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
 import { escapeXml } from './svg-page.ts';
@@ -12,7 +12,7 @@ export interface ExplainedPicture {
   readonly curves: readonly MeasuredCurve[];
   readonly slowdown: Prediction['slowdown'];
   readonly quantiles: Prediction['quantiles'];
-  /** Null: nothing was chosen by the curve. */
+  /** Null if the ways were not chosen from the curve. */
   readonly chosenWays: number | null;
   readonly maxSlowdown: number;
 }
@@ -22,10 +22,10 @@ const HEIGHT = 428;
 const PLOT = { left: 64, right: 24, top: 100, bottom: 72 } as const;
 const MOST_TICKS = 16;
 const LETTERS_A_LINE = 104;
-/** A flat curve is drawn at the bottom of this, so that it looks flat. */
+/** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
 const LEAST_TOP = 1.2;
 
-/** Without variables: viewers that are no browsers don't know them. */
+/** The styles avoid CSS variables, which viewers other than browsers do not support. */
 const rules = (
   paper: string,
   ink: string,
@@ -56,7 +56,7 @@ export function explainSvg(picture: ExplainedPicture): string {
   const dots = measuredDots(picture).filter(({ ways }) => ways <= geometry.ways);
   const band = quantiles.length === 0 ? null : [quantileCurve(picture, 0.05), quantileCurve(picture, 0.95)];
   const heights = [LEAST_TOP, ...slowdown, ...(band?.[1] ?? []), ...dots.map((dot) => dot.slowdown)];
-  // A limit far above everything would press the curve flat.
+  // Leave out a limit far above the curve, because including it would flatten the curve.
   const tallest = Math.max(...heights);
   const top = maxSlowdown <= 1 + 2 * (tallest - 1) ? Math.max(tallest, maxSlowdown) : tallest;
   const scale = scaleOf(geometry.ways, top);
@@ -141,7 +141,7 @@ function chosenLine(ways: number, { x }: Scale): string {
   );
 }
 
-/** Noise may bring a point below the time with the full cache: it is drawn at the bottom. */
+/** Noise can put a point below the time with the full cache. Such a point is drawn on the x axis. */
 const dotMark = ({ ways, slowdown, profiler }: MeasuredDot, { x, y }: Scale): string =>
   `<circle class="dot" r="4" cx="${x(Math.max(1, ways))}" cy="${y(Math.max(1, slowdown))}"><title>${escapeXml(profiler)}: ${Number(ways.toPrecision(3))} ways, ${slowdownLabel(slowdown)}</title></circle>`;
 

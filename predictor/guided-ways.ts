@@ -1,26 +1,25 @@
 /**
- * Which way count a benchmark that may stop early measures next, so that the choice of ways gets as good as it can.
- * Pure.
+ * Chooses the way count that a benchmark with a small budget measures next, to improve the choice of ways most. Pure.
  */
 import { DEFAULT_MAX_SLOWDOWN, DEFAULT_RISK, exceedings } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
-/** What is so certain is not worth an execution. */
+/** A way count whose risk is this close to 0 or 1 is not worth an execution. */
 const CERTAIN = 1e-4;
 
 export interface GuideOptions {
-  /** Of the benchmark, this one included. */
+  /** The executions that the benchmark has left, including this one. */
   readonly executionsLeft: number;
   /** @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
 }
 
 /**
- * A candidate either keeps the slowdown or not; more cache never hurts, so either answer settles one side of it. While
- * the executions that are left suffice to settle everything by halves they are spent so that they do; else the
- * candidate is measured after which the choice costs least on average.
- * @param measured way counts that are known already
- * @returns null when no execution would change the choice
+ * A way count either meets the slowdown limit or not. More cache never hurts, so either result settles all counts on
+ * one side of it. If the remaining executions suffice for a bisection, only candidates that keep it possible are
+ * considered. The candidate with the least expected cost of the final choice wins.
+ * @param measured the way counts that are already known
+ * @returns null if no execution would change the choice
  */
 export function guidedWays(
   prediction: Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>,
@@ -32,7 +31,7 @@ export function guidedWays(
     const uncertain = risk > CERTAIN && risk < 1 - CERTAIN;
     return uncertain && i + 1 < risks.length && !measured.has(i + 1) ? [i + 1] : [];
   });
-  // Beyond these it is settled: one is surely too few, the other surely enough.
+  // The bounds of the open range: `below` is certainly too few ways, and `above` is certainly enough.
   const below = risks.findLastIndex((risk) => risk >= 1) + 1;
   const above = risks.findIndex((risk) => risk <= 0) + 1;
   const settles = (ways: number): boolean =>

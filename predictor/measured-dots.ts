@@ -1,9 +1,9 @@
-/** Measured points in terms of a predicted curve, to draw them beside it. Pure. */
+/** Converts measured points to the scale of a predicted curve, so that they can be drawn beside it. Pure. */
 import { mean } from '../protocols/schema/statistics.ts';
 import { type CacheGeometry, type MeasuredCurve, seesCache } from './types.ts';
 
 export interface MeasuredDot {
-  /** Of the geometry that was predicted for; may be fractional. */
+  /** In ways of the predicted cache, so it may be fractional. */
   readonly ways: number;
   readonly slowdown: number;
   readonly profiler: string;
@@ -13,13 +13,13 @@ export interface DotsQuestion {
   readonly curves: readonly MeasuredCurve[];
   readonly geometry: CacheGeometry;
   readonly inputSize: number;
-  /** Predicted, for 1..ways ways. */
+  /** The predicted slowdown for 1..ways ways. */
   readonly slowdown: readonly number[];
 }
 
 /**
- * The points at this input size that see the cache, relative to the full cache: the time with that is what the curve's
- * longest point and the prediction for its ways say.
+ * Returns the cache-dependent points at this input size, as slowdowns. The time with the full cache is derived from
+ * the point with the most ways and the predicted slowdown there.
  */
 export function measuredDots({ curves, geometry, inputSize, slowdown }: DotsQuestion): MeasuredDot[] {
   return curves
@@ -38,7 +38,7 @@ export function measuredDots({ curves, geometry, inputSize, slowdown }: DotsQues
     });
 }
 
-/** Between two numbers of ways on a straight line; 1 where nothing is predicted. */
+/** Interpolates linearly between way counts. Returns 1 if there is no prediction. */
 export function slowdownAt(slowdown: readonly number[], ways: number): number {
   const at = Math.min(Math.max(ways, 1), Math.max(1, slowdown.length)) - 1;
   const low = slowdown[Math.floor(at)] ?? 1;

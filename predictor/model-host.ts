@@ -1,19 +1,18 @@
-/** Where a model lives: the port between whoever follows, trains and judges versions, and what computes. */
+/** The port through which the daemon loads, trains and queries model versions. */
 import type { Outcome } from '../protocols/schema/outcome.ts';
 import type { Predictor, PredictorInfo, TrainingRequest, TrainingResult } from './types.ts';
 
 export interface ModelHost extends Predictor {
-  /** Takes the weights into use. Failure: a sentence (damaged, of another version); those before stay in use then. */
+  /** Switches to these weights. If they are damaged or incompatible, returns an error and keeps the current ones. */
   load(version: number, weights: Uint8Array): Outcome<PredictorInfo, string>;
-  /** Back to the weights that the program ships with (version 0). */
+  /** Switches back to the bundled weights (version 0). */
   loadShipped(): PredictorInfo;
-  /**
-   * From the weights in use to better ones, which are not taken into use. Failure: a sentence. Settles soon after an
-   * abort.
-   */
+  /** Trains new weights from the current ones, without switching to them. Settles soon after an abort. */
   train(request: TrainingRequest, signal: AbortSignal): Promise<Outcome<TrainingResult, string>>;
-  /** Predictions may be asked for soon, and the first shall not take much longer than others. Works once, in small steps. */
+  /**
+   * Runs the prediction code once, in small steps, so that the first real prediction is not much slower than others.
+   */
   warmUp(): Promise<void>;
-  /** Gives up a training that is under way. */
+  /** Aborts any training in progress. */
   stop(): Promise<void>;
 }

@@ -1,13 +1,13 @@
-/** Chance that a seed repeats, on every machine. */
+/** Seeded randomness that is reproducible on every machine. */
 
-/** FNV-1a, then mixed, so that names that differ in the last letter fall far apart. */
+/** FNV-1a with a final mix, so that names that differ only in the last letter get unrelated hashes. */
 export function hash(seed: number, text: string): number {
   let value = (0x811c9dc5 ^ seed) >>> 0;
   for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193) >>> 0;
   return mix(value);
 }
 
-/** Mulberry32: numbers from 0 up to, not including, 1. */
+/** Mulberry32: uniform numbers in [0, 1). */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -24,13 +24,11 @@ function mix(value: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-/**
- * Normal numbers, mean 0 and variance 1, from uniform ones (Box and Muller, 1958; the other of each pair is not kept).
- */
+/** Standard normal numbers from uniform ones (Box and Muller, 1958). The second number of each pair is discarded. */
 export function normalFrom(random: () => number): () => number {
   return () => Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());
 }
 
-/** Each is as likely as another. @param values at least one */
+/** Picks an element uniformly. @param values must not be empty */
 export const pick = <T>(values: readonly T[], random: () => number): T =>
   values[Math.floor(random() * values.length)] as T;

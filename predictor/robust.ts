@@ -1,12 +1,12 @@
-/** Numbers without the wild ones. */
+/** Outlier removal. */
 import { median, spread } from '../protocols/schema/statistics.ts';
 
-/** Values further than this many spreads from the median are wild. */
+/** A value more than this many robust standard deviations from the median is an outlier. */
 const WILD_SPREADS = 4;
-/** But not those within this share of it: of three equal times and a nearly equal one none is wild. */
+/** A value within this fraction of the median is never an outlier, even if all the others are equal. */
 const TAME_SHARE = 0.05;
 
-/** Without the wild ones, in their order. */
+/** Removes the outliers, and preserves the order of the other items. */
 export function withoutOutliers<T>(items: readonly T[], toNumber: (item: T) => number): readonly T[] {
   const values = items.map(toNumber);
   const centre = median(values);

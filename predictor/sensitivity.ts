@@ -1,4 +1,4 @@
-/** Whether a function needs cache of its own. Pure. */
+/** Decides whether a function needs dedicated cache. Pure. */
 import {
   aimedSlowdown,
   DEFAULT_CONFIDENCE,
@@ -9,9 +9,9 @@ import {
 import type { Prediction } from './types.ts';
 
 /**
- * False only when it is as sure as asked for that one way slows it by no more than is allowed. A curve without
- * quantiles is sure of the input size that it was measured at, and of no other; what was never benchmarked may gain.
- * @param prediction from profiles that see the cache
+ * Returns false only if one way meets the slowdown limit with the requested confidence. A curve without quantiles is
+ * trusted only at its measured input size. A function that was never benchmarked is assumed to benefit.
+ * @param prediction must come from profiles that depend on the cache
  */
 export function gainsFromCache(
   prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles' | 'tail' | 'calibration'>,
@@ -21,7 +21,8 @@ export function gainsFromCache(
   if (prediction.mode === 'INOP' || !isSure) return true;
   const { confidence = DEFAULT_CONFIDENCE, maxSlowdown = DEFAULT_MAX_SLOWDOWN } = options;
   const aimed = aimedSlowdown(maxSlowdown, prediction);
-  // Both the aim and the quantiles allow for the price of a miss: by the tail it counts once, as when ways are chosen.
+  // Both the target and the quantiles allow for the uncertain price of a miss. Using the tail counts it only once, as
+  // `chooseWays` does.
   if (prediction.tail) return (exceedings(prediction, aimed)[0] ?? 1) > 1 - confidence;
   const [oneWay] = quantileCurve(prediction, confidence);
   return oneWay === undefined || oneWay > aimed;

@@ -1,12 +1,12 @@
 /**
- * What is believed of a slowdown: for each number of ways how likely it exceeds each of some thresholds. Between
- * thresholds probabilities lie on straight lines. Pure.
+ * The predicted distribution of a slowdown: for each way count, the probability of exceeding each threshold.
+ * Probabilities between thresholds are interpolated linearly. Pure.
  */
 
 export interface SlowdownTail {
-  /** Rising, above 1. */
+  /** Ascending, and all above 1. */
   readonly thresholds: readonly number[];
-  /** By ways (from 1; the last is all of them), then by threshold: never rising either way. */
+  /** Indexed by way count (1 to all), and then by threshold. It is non-increasing in both. */
   readonly exceeds: readonly (readonly number[])[];
 }
 
@@ -25,7 +25,7 @@ export function probabilityAbove(
   return from + ((slowdown - start) / ((thresholds[right] ?? 1) - start)) * (to - from);
 }
 
-/** Expected slowdown beyond `slowdown`: the area under what is above it. */
+/** The expected excess over `slowdown`, which is the area under the tail from there on. */
 export function expectedAbove(
   thresholds: readonly number[],
   exceeds: readonly number[],
@@ -44,13 +44,11 @@ export function expectedAbove(
   return area;
 }
 
-/**
- * The slowdown that is exceeded with probability `1 - level`; the last threshold when even that is exceeded more often.
- */
+/** The slowdown that is exceeded with probability `1 - level`, capped at the last threshold. */
 export function quantileOf(thresholds: readonly number[], exceeds: readonly number[], level: number): number {
   const allowed = 1 - level;
   let before = 1;
-  // Below the first threshold nothing is told apart: the slowdown is about 1.
+  // Slowdowns below the first threshold are indistinguishable, and count as 1.
   let height = Math.max(allowed, exceeds[0] ?? 0);
   for (const [i, threshold] of thresholds.entries()) {
     const next = exceeds[i] ?? 0;

@@ -1,14 +1,14 @@
-/** The frame of drawings of lines, readable on light and dark paper. Pure. */
+/** The common frame of the SVG line charts, with light and dark themes. Pure. */
 import { printable } from '../protocols/schema/text.ts';
 
 export interface SvgPage {
   readonly width: number;
   readonly height: number;
-  /** For who can't see it. */
+  /** The accessible label, for screen readers. */
   readonly label: string;
   readonly title: string;
   readonly subtitle: string;
-  /** Class of a line to its colour on light and on dark paper. */
+  /** Maps each line's CSS class to its colours in the light and the dark theme. */
   readonly lines: Readonly<Record<string, readonly [string, string]>>;
   readonly parts: readonly string[];
 }
@@ -41,7 +41,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** Also without what turns the direction of writing, and the characters that XML can't have at all. */
+/** Also replaces bidirectional control characters, and the characters that XML forbids. */
 export function escapeXml(text: string): string {
   return printable(text)
     .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu, '\ufffd')

@@ -1,32 +1,33 @@
 /**
- * What the predictor takes and gives.
+ * The predictor's inputs and outputs.
  *
- * curve        seconds, or slowdown, by ways of cache
- * slowdown     time relative to that with the full cache of the geometry asked for; 1 is best
- * evidence     the measured curves of one task: benchmarks, and the times of its runs
- * band         between the quantiles 5 % and 95 % of the slowdown
+ *     curve      seconds, or slowdown, by number of cache ways
+ *     slowdown   the time relative to that with all ways of the target cache; 1 is best
+ *     evidence   the measured curves of one task, from benchmarks and run times
+ *     band       the range between the 5 % and 95 % quantiles of the slowdown
  */
 
 import type { ModelScore, TrainingExtent } from '../protocols/schema/model.ts';
 import type { Hierarchy, Reuse } from '../protocols/schema/simulation.ts';
 import type { SlowdownTail } from './slowdown-tail.ts';
 
-/** What is known of a task at one input size: measured seconds by ways. */
+/** A task's measured seconds by way count, at one input size. */
 export interface MeasuredCurve {
   readonly inputSize: number;
   readonly points: readonly { readonly ways: number; readonly seconds: readonly number[] }[];
   /**
-   * The instrument, or `run` for times of runs in held partitions; times by `wallclock` say nothing about cache.
-   * @default wallclock
+   * The profiler, or `run` for runs with enforced ways. `wallclock` times do not depend on ways. @default wallclock
    */
   readonly profiler?: string;
-  /** Bytes of one way of the machine it was measured on. */
+  /** The size of one way on the machine where it was measured. */
   readonly wayBytes: number;
-  /** A benchmark, or runs that were watched: only a benchmark makes a size `BENCHMARKED`. @default benchmark */
+  /**
+   * Whether it comes from a benchmark or from runs. Only a benchmark makes a size `BENCHMARKED`. @default benchmark
+   */
   readonly origin?: 'benchmark' | 'run';
-  /** Within (0, 1]: how much it still says. Less after the task has changed its behaviour. @default 1 */
+  /** Its weight as evidence, in (0, 1]. It decays after the task's behaviour has changed. @default 1 */
   readonly weight?: number;
-  /** Pages that the program got at this input size; absent: nobody counted. */
+  /** The program's memory pages at this input size. Absent if they were not measured. */
   readonly pages?: number;
   /** Absent if the curve was timed, or simulated without an L2 at a flat cost per miss. */
   readonly hierarchy?: Hierarchy;
@@ -35,7 +36,7 @@ export interface MeasuredCurve {
   readonly stalls?: Float64Array | undefined;
 }
 
-/** Whether its times say anything about cache. */
+/** Whether a curve's times depend on the way count. */
 export const seesCache = ({ profiler = 'wallclock' }: { readonly profiler?: string }): boolean =>
   profiler !== 'wallclock';
 
@@ -52,44 +53,41 @@ export interface CacheGeometry {
   readonly reservedWays?: number;
 }
 
-/** A quantile of the slowdown for 1..ways ways; never rises, the last is 1. */
+/** A quantile of the slowdown for 1..ways ways. It is non-increasing, and ends at 1. */
 export interface Quantile {
-  /** Within (0, 1): so likely is the slowdown at most this. */
+  /** The probability, in (0, 1), that the slowdown is at most this curve. */
   readonly level: number;
   readonly slowdown: readonly number[];
 }
 
-/** What is known of the price of a miss, where a curve was simulated. */
+/** The estimated real price of a miss, for a simulated curve. */
 export interface Calibration {
-  /** So many times as much does the lack of cache cost as was simulated. */
+  /** The ratio of the real cost of a miss to the simulated cost. */
   readonly price: number;
-  /** Within (0, 1]: the share of the allowed slowdown to aim at, since the price may be higher. */
+  /** The fraction of the allowed slowdown to target, in (0, 1], because the price may be higher than estimated. */
   readonly aim: number;
-  /** Those in held ways that told it. */
+  /** The number of runs with enforced ways behind the estimate. */
   readonly runs: number;
 }
 
-/** Slowdown relative to the full cache for 1..ways ways (`slowdown[0]` is one way); never rises; the last is 1. */
+/** The slowdown for 1..ways ways (`slowdown[0]` is one way). It is non-increasing, and ends at 1. */
 export interface Prediction {
   readonly mode: 'INOP' | 'BENCHMARKED' | 'ASSISTED';
-  /** Expected. Empty for `INOP`. */
+  /** The expected slowdown. Empty for `INOP`. */
   readonly slowdown: readonly number[];
-  /** From the lowest level to the highest; empty where a method knows no uncertainty. */
+  /** Sorted by level. Empty if the method does not estimate uncertainty. */
   readonly quantiles: readonly Quantile[];
-  /**
-   * What the quantiles were read off, at the likeliest price of a miss; null or absent where a method knows no
-   * uncertainty.
-   */
+  /** The distribution behind the quantiles, at the most likely price of a miss. Null or absent without uncertainty. */
   readonly tail?: SlowdownTail | null;
   /** Expected seconds with the full cache; null when unknown. */
   readonly fullCacheSeconds: number | null;
   /** Whether `fullCacheSeconds` comes from a simulated curve. */
   readonly isSimulated?: boolean;
-  /** Null or absent where the price of a miss plays no part. */
+  /** Null or absent if the price of a miss is irrelevant. */
   readonly calibration?: Calibration | null;
 }
 
-/** What is predicted of a task without evidence. */
+/** The prediction for a task without evidence. */
 export const NOTHING_KNOWN: Prediction = {
   mode: 'INOP',
   slowdown: [],
@@ -98,12 +96,12 @@ export const NOTHING_KNOWN: Prediction = {
   fullCacheSeconds: null,
 };
 
-/** Which model answers. */
+/** Identifies the model that makes the predictions. */
 export interface PredictorInfo {
   readonly name: string;
-  /** Of the weights: 0 is what the program ships with; null for a method without weights. */
+  /** The version of the weights, where 0 is the bundled one. Null for a method without weights. */
   readonly version: number | null;
-  /** Of the weights file. */
+  /** The hash of the weights file. */
   readonly sha256: string | null;
   readonly description: string;
 }
@@ -113,7 +111,7 @@ export interface Predictor {
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction;
 }
 
-/** Evidence of one task of the cluster, to train on. */
+/** The evidence of one of the cluster's tasks, as training data. */
 export interface TrainingTask {
   readonly taskId: string;
   readonly curves: readonly MeasuredCurve[];
@@ -121,14 +119,14 @@ export interface TrainingTask {
 
 export interface TrainingRequest {
   readonly tasks: readonly TrainingTask[];
-  /** Same seed, same tasks and same weights before give the same weights, to the byte, on the same back end. */
+  /** The same seed, tasks and initial weights give identical weights on the same backend. */
   readonly seed: number;
 }
 
 export interface TrainingResult {
-  /** A weights file. */
+  /** The content of a weights file. */
   readonly weights: Uint8Array;
-  /** On the same held-out tasks. */
+  /** The scores before and after the training, on the same held-out tasks. */
   readonly before: ModelScore;
   readonly after: ModelScore;
   readonly extent: TrainingExtent;

@@ -1,11 +1,11 @@
-/** Times of a task's runs, sorted into what can be compared with each other. Pure. */
+/** Groups a task's run times into comparable series. Pure. */
 import type { Change } from '../protocols/schema/change.ts';
 
 export interface EvidenceTime {
   readonly seconds: number;
   readonly ways: number;
   readonly llc: { readonly ways: number; readonly wayBytes: number; readonly cpuModel: string };
-  /** `enforced`: the ways were held. */
+  /** Only `enforced` means that the run had exactly these ways. */
   readonly enforcement: string;
   readonly atMs: number;
 }
@@ -14,9 +14,9 @@ export interface EvidenceTime {
 export interface EvidenceRuns {
   readonly inputSize: number;
   readonly times: readonly EvidenceTime[];
-  /** What the times alone have shown so far, also those that are no longer kept. */
+  /** The change that has been detected in the run times so far, including times that are no longer retained. */
   readonly change: Change | null;
-  /** Of memory, that the program got; absent: not known. */
+  /** The program's memory pages. Absent if unknown. */
   readonly pages?: number;
   /** The times are of warm handler calls, without start-up. */
   readonly warm?: true;
@@ -26,7 +26,7 @@ export interface EvidenceRuns {
 
 export const isPositive = (value: number): boolean => Number.isFinite(value) && value > 0;
 
-/** Times of one machine and one number of ways, held or not; oldest first. */
+/** The times with one machine, way count and enforcement, oldest first. */
 export interface WatchedSeries {
   readonly machine: string;
   readonly llc: EvidenceTime['llc'];
@@ -43,7 +43,9 @@ export interface Watched {
   readonly series: readonly WatchedSeries[];
 }
 
-/** Every run of a task asks for all that is known of it, and only what it ran itself has changed since the last one. */
+/**
+ * A cache by identity. Every run reads all of its task's evidence, of which usually only one input size has changed.
+ */
 const watchedBefore = new WeakMap<EvidenceRuns, Watched>();
 
 export function watch(runs: EvidenceRuns): Watched {

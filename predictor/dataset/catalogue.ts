@@ -1,11 +1,11 @@
-/** The representative functions: `predictor/functions/catalogue.json`, checked. */
+/** Reads and validates the catalogue of the data set's functions, `../functions/catalogue.json`. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 export type Language = 'c' | 'python' | 'javascript';
 
 export interface CatalogueFunction {
-  /** Of its file, too: `NAME.c`, `NAME.py` or `NAME.js`, whose first line tells what it does and what its input size means. */
+  /** The source is `NAME.c`, `NAME.py` or `NAME.js`. Its first line describes the function and its input size. */
   readonly name: string;
   readonly language: Language;
   readonly kind: string;
@@ -18,7 +18,7 @@ export function sourceName({ name, language }: CatalogueFunction): string {
   return name + LANGUAGES[language];
 }
 
-/** @throws Error that names the entry which is wrong */
+/** @throws Error that names the invalid entry */
 export async function readCatalogue(folder: string): Promise<readonly CatalogueFunction[]> {
   const path = join(folder, 'catalogue.json');
   const entries: unknown = JSON.parse(await readFile(path, 'utf8'));

@@ -1,4 +1,6 @@
-/** All that was counted, a line of JSON for each function and input size: `name`, `inputSize`, and the counts. Pure. */
+/**
+ * The format of `counts.jsonl`: one JSON line per function and input size, with `name`, `inputSize` and counts. Pure.
+ */
 import type { Measured } from './generate.ts';
 import type { Counts } from './measure.ts';
 
@@ -19,7 +21,7 @@ export const formatCounts = (measured: readonly Measured[]): string =>
     )
     .join('');
 
-/** @throws SyntaxError when it is cut short */
+/** @throws SyntaxError if the text is truncated */
 export const parseCounts = (text: string): CountedExecution[] =>
   text
     .split('\n')

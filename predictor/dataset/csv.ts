@@ -1,7 +1,6 @@
 /**
- * Curves as a table: `name,input_size,cos,exec_time`, one row a function, input size and number of ways, with the cache
- * it was measured on in a sidecar. The dataset is written in it, and whoever measured their own brings it in the same.
- * Pure.
+ * Curves as CSV with the columns `name,input_size,cos,exec_time`, one row per function, input size and way count. A
+ * sidecar file describes the cache. The data set and users' own measurements both use this format. Pure.
  */
 import { columnKey, readCsv } from '../../protocols/input/csv.ts';
 import {
@@ -30,9 +29,9 @@ interface Row {
 class BadCell extends Error {}
 
 /**
- * Rows and columns may come in any order, points may be missing, and rows of one point are samples of it: their mean counts.
- * @param sidecar JSON with `geometry: {ways, wayBytes}`, and `mostWays` where rows go beyond it; null: 16 ways of 128 KiB
- * @returns curves by name and input size, points by ways; or a sentence that names line and column of what is wrong
+ * Rows and columns may be in any order, and points may be missing. Repeated rows of one point are averaged.
+ * @param sidecar JSON with `geometry: {ways, wayBytes}`, and `mostWays` if rows exceed it. Null: 16 ways of 128 KiB
+ * @returns the curves sorted by name, input size and ways; or an error that names the line and column
  */
 export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
   const found = parseFacts(sidecar);
@@ -66,8 +65,8 @@ export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
 }
 
 /**
- * Sorted by name, input size and ways; seconds with nine decimals, which is exact for estimated cycles at 1 GHz.
- * Curves without points leave no rows.
+ * Sorts the rows by name, input size and ways. Seconds have nine decimals, which is exact for cycles at 1 GHz. A curve
+ * without points produces no rows.
  */
 export function formatCurves({ curves }: CurveSet): string {
   const rows = [...curves]
@@ -149,7 +148,7 @@ function toPoints(rows: readonly Row[]): CurvePoint[] {
     .sort((left, right) => left.ways - right.ways);
 }
 
-/** By code unit, not by locale: the same file everywhere. */
+/** Compares by code unit and not by locale, so that the file is the same on every machine. */
 function byNameAndSize(left: FunctionCurve, right: FunctionCurve): number {
   if (left.name !== right.name) return left.name < right.name ? -1 : 1;
   return left.inputSize - right.inputSize;

@@ -1,11 +1,11 @@
-/** The curve of a cache that follows from what was counted of one execution. Pure. */
+/** Derives the curve for a given cache from the counts of one execution. Pure. */
 import { estimate, LINE_BYTES } from '../cachegrind.ts';
 import { expectedMisses, MOST_DEPTH, waysToTell } from '../onepass/counts.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { Counts, Execution } from './measure.ts';
 import type { CurvePoint, FunctionCurve } from './types.ts';
 
-/** @param missesOf such a cache. @default to be expected where pages lie by chance, which is what benchmarks tell */
+/** @param missesOf the miss model. @default the expected misses under random page placement, as in benchmarks */
 export function curveOf(
   {
     program,
@@ -34,6 +34,6 @@ export function curveOf(
 
 const PAGE_BYTES = 4096;
 
-/** The kernel gives about as many when it runs by itself. */
+/** This approximates the pages that the kernel maps when the program runs without valgrind. */
 export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number =>
   Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);

@@ -1,4 +1,4 @@
-/** Executes some functions once at each of their input sizes, several at a time. */
+/** Executes functions once at each of their input sizes, in parallel. */
 import { type Counts, type Execution, type MeasureOptions, measure } from './measure.ts';
 import type { MeasuredCache } from './measured-cache.ts';
 
@@ -8,7 +8,7 @@ export interface GenerateOptions extends MeasureOptions {
 
 export interface GenerateDependencies {
   readonly cache: MeasuredCache;
-  /** Told after each execution. */
+  /** Called after each execution. */
   readonly progress: (execution: Execution, from: 'cache' | 'valgrind') => void;
 }
 
@@ -16,10 +16,7 @@ export interface Measured extends Execution {
   readonly counts: Counts;
 }
 
-/**
- * In the order of the executions.
- * @throws Error of the first that failed; those under way are ended then
- */
+/** Returns the results in the order of `executions`. @throws the first error, after aborting the other executions */
 export async function generate(
   executions: readonly Execution[],
   options: GenerateOptions,
@@ -31,7 +28,7 @@ export async function generate(
   const either = AbortSignal.any([signal, failure.signal]);
   const queue = executions.values();
   const worker = async (): Promise<void> => {
-    // One iterator for all workers: each takes what comes next.
+    // All workers share one iterator, so each execution is taken once.
     for (const execution of queue) {
       either.throwIfAborted();
       const known = await cache.read(execution);

@@ -1,10 +1,10 @@
 /**
- * One execution: a program at one input size, under valgrind's tool `onepass`, which tells the misses of all caches.
+ * Executes a program at one input size under the valgrind tool `onepass`, whose counts give the misses of any cache.
  *
- * The same to the digit wherever it runs, so all that reaches the program is fixed: its environment (valgrind's wrapper
- * adds the working directory to it, so that is `/`), its own name (`/dev/fd/3`), and how long the names of folders are.
- * What glibc chooses by CPU is not pinned: valgrind shows the program one of its own (see `Tools.cpu`), and
- * `glibc.cpu.hwcaps` itself takes a varying number of instructions to be parsed (seen with glibc 2.36).
+ * The counts must be reproducible on any machine, so everything that the program can see is fixed: its environment,
+ * its working directory (`/`, which valgrind's wrapper adds to the environment), its own name (`/dev/fd/3`) and the
+ * lengths of directory names. glibc's CPU-specific code is not pinned: valgrind presents its own CPU to the program
+ * (see `Tools.cpu`), and parsing `glibc.cpu.hwcaps` takes a varying number of instructions (seen with glibc 2.36).
  */
 import { spawn } from 'node:child_process';
 import { open, rm } from 'node:fs/promises';
@@ -20,7 +20,7 @@ export const ENVIRONMENT: Readonly<Record<string, string>> = {
   PYTHONHASHSEED: '0',
 };
 
-/** Of these sets the depth of each access is kept, far beyond any number of ways. */
+/** The set geometries for which each access's LRU stack depth is recorded, far beyond any real way count. */
 export const STACKS: readonly CacheGeometry[] = [128, 256].map((kib) => ({
   ways: 128,
   wayBytes: kib * 1024,
@@ -33,7 +33,7 @@ export interface Execution {
   readonly inputSize: number;
 }
 
-/** What was counted, without what is another each time. */
+/** The counts of a process, without the fields that vary between executions. */
 export type Counts = Omit<ProcessCounts, 'pid' | 'command'>;
 
 export interface MeasureOptions {
@@ -41,11 +41,11 @@ export interface MeasureOptions {
   /** An existing folder for valgrind's files. */
   readonly scratch: string;
   readonly signal: AbortSignal;
-  /** As of nice(1): it takes hours, and people go on with other work. @default 19 */
+  /** The nice(1) value. Measuring takes hours and should not slow down other work. @default 19 */
   readonly niceness?: number;
 }
 
-/** @throws Error that names function and input size; the signal's reason when it was aborted */
+/** @throws Error that names the function and input size, or the signal's reason if it was aborted */
 export async function measure(execution: Execution, options: MeasureOptions): Promise<Counts> {
   const { program, inputSize } = execution;
   const { scratch, signal } = options;
@@ -73,7 +73,7 @@ export async function measure(execution: Execution, options: MeasureOptions): Pr
 
 function complaintOf({ code, said, printed }: Ending): string | null {
   if (code !== 0) {
-    // Without what valgrind itself has to say of the machine's caches.
+    // Drop valgrind's own warnings about the machine's caches.
     const reason = said.replace(/^--\d+--.*\n/gm, '').trim();
     return `ended with ${code}: ${reason.slice(-500) || 'it said nothing'}`;
   }
@@ -100,11 +100,11 @@ async function run(
   const child = spawn('nice', ['-n', String(niceness), ...words], {
     cwd: '/',
     env: { ...ENVIRONMENT, VALGRIND_LIB: tool.folder },
-    // Standard output is a pipe: what it is decides on a program's buffers.
+    // Standard output is always a pipe, because its type determines how the program buffers it.
     stdio: ['ignore', 'pipe', 'pipe', file.fd, counts.fd],
     signal,
     killSignal: 'SIGKILL',
-    // Away from the terminal's Ctrl-C, which is the tool's to handle.
+    // Detach the program from the terminal, so that only this process receives Ctrl-C.
     detached: true,
   });
   let said = '';

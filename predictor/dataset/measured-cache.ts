@@ -1,6 +1,6 @@
 /**
- * Executions that were counted, so that a run which was interrupted goes on. One small file each, named by all it depends
- * on.
+ * Caches the counts of finished executions, so that an interrupted measurement can resume. Each has one small file,
+ * named by a hash of everything that it depends on.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -14,18 +14,18 @@ export class MeasuredCache {
   readonly #folder: string;
   readonly #tools: Tools;
 
-  /** @param options.folder is made when needed */
+  /** @param options.folder is created when needed */
   constructor(options: { readonly folder: string }, { tools }: { readonly tools: Tools }) {
     this.#folder = options.folder;
     this.#tools = tools;
   }
 
-  /** Null when it was not measured yet. */
+  /** Returns null if the execution has not been measured yet. */
   async read(execution: Execution): Promise<Counts | null> {
     try {
       return JSON.parse(await readFile(this.#pathOf(execution), 'utf8'));
     } catch {
-      // Missing or cut short: measured again.
+      // The file is missing or truncated, so the execution is measured again.
       return null;
     }
   }
@@ -40,7 +40,7 @@ export class MeasuredCache {
 
   #pathOf({ program, inputSize }: Execution): string {
     const { name, hash, interpreter } = program;
-    // Which interpreter it is stands among the tools; where it lies may differ.
+    // Leave out the interpreter's path, which may vary. The tool versions identify the interpreter.
     const [, ...flags] = interpreter;
     const all = [hash, flags, GCC_FLAGS, ENVIRONMENT, L1_CACHE, STACKS, this.#tools, inputSize];
     const key = createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 32);

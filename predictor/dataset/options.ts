@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 
 export interface DatasetOptions {
-  /** Names of functions; null: all. */
+  /** The functions to measure. Null: all. */
   readonly only: readonly string[] | null;
   readonly out: string;
   readonly jobs: number;
@@ -13,7 +13,7 @@ export const USAGE = `npm run dataset -- [--only NAME[,NAME]] [--out DIR] [--job
   --out   where the tables go (default: predictor/data)
   --jobs  how many points are measured at a time (default: one a core)`;
 
-/** @throws Error with a sentence about the flag that is wrong */
+/** @throws Error that names the invalid flag */
 export function parseOptions(
   args: readonly string[],
   defaults: { readonly out: string; readonly jobs: number },

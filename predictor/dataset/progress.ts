@@ -1,18 +1,18 @@
-/** A line of progress, rewritten in place. */
+/** A progress line that is rewritten in place. */
 import type { Execution } from './measure.ts';
 
 interface ProgressOptions {
-  /** Executions. */
+  /** The number of executions. */
   readonly total: number;
 }
 
 interface ProgressDependencies {
   readonly write: (text: string) => void;
-  /** Milliseconds of a clock that never goes back. */
+  /** A monotonic clock, in milliseconds. */
   readonly now: () => number;
 }
 
-/** The remaining time is told by what the executions so far took; those from the cache took none. */
+/** Estimates the remaining time from the executions measured so far, ignoring those that came from the cache. */
 export function progressLine({ total }: ProgressOptions, { write, now }: ProgressDependencies) {
   const start = now();
   let done = 0;

@@ -1,12 +1,12 @@
-/** The file next to a table of curves: on what cache, and by what, they were measured. Pure. */
+/** The JSON file beside a curve table, which records the cache and the tools of the measurement. Pure. */
 import { FORMULA, L1_CACHE } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { CurveSet } from './types.ts';
 
-/** The cache of a table without a sidecar. */
+/** The cache that is assumed for a table without a sidecar. */
 export const DEFAULT_GEOMETRY: CacheGeometry = { ways: 16, wayBytes: 128 * 1024 };
 
-/** What has to be the same for the same numbers. */
+/** The tool versions that must match for the counts to be reproducible. */
 export interface Tools {
   readonly valgrind: string;
   /** SHA-256 of the source of `onepass`. */
@@ -15,19 +15,21 @@ export interface Tools {
   readonly python: string;
   readonly node: string;
   readonly libc: string;
-  /** The CPU that valgrind shows to programs, by its vector instructions: glibc chooses its functions by them. */
+  /**
+   * The vector extension of the CPU that valgrind presents to programs, by which glibc selects its implementations.
+   */
   readonly cpu: string;
 }
 
 export interface SidecarFacts {
   readonly tools: Tools;
-  /** How the programs are made and run. */
+  /** How the programs are built and run. */
   readonly recipe: Readonly<Record<string, unknown>>;
   /** SHA-256 of everything a curve depends on, by function. */
   readonly sources: Readonly<Record<string, string>>;
 }
 
-/** No date and no host in it: the same programs and tools give the same bytes. */
+/** The sidecar has no date or host name, so the same programs and tools give the same bytes. */
 export function formatSidecar(
   { geometry, curves }: CurveSet,
   { tools, recipe, sources }: SidecarFacts,
@@ -53,7 +55,7 @@ export function formatSidecar(
   return `${JSON.stringify(sidecar, null, 2)}\n`;
 }
 
-/** By function and input size. */
+/** Page counts by function and input size. */
 type Footprints = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 function footprintsOf(curves: CurveSet['curves']): Footprints {
@@ -76,7 +78,7 @@ type FactsOutcome =
   | { readonly ok: true; readonly value: CurveFacts }
   | { readonly ok: false; readonly error: string };
 
-/** Of all that a sidecar tells what belongs to curves: the cache, and footprints where there are any. */
+/** Reads the parts of a sidecar that curves need: the cache geometry and any footprints. */
 export function parseFacts(sidecar: string | null): FactsOutcome {
   if (sidecar === null) {
     const { ways: mostWays } = DEFAULT_GEOMETRY;

@@ -1,4 +1,4 @@
-/** The programs that a point depends on: their versions, and the compiling of the functions in C. */
+/** Finds the versions of the tools that measurements depend on, and compiles the C functions. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { constants, copyFile, readFile } from 'node:fs/promises';
@@ -14,12 +14,12 @@ const run = promisify(execFile);
 export const VALGRIND = '/usr/bin/valgrind';
 export const PYTHON = '/usr/bin/python3';
 /**
- * No site packages, no user site, no folder of the script, no byte code written. `-I` would also drop PYTHONHASHSEED.
+ * Disables site packages, the user site, the script's directory and byte code files. `-I` would drop PYTHONHASHSEED.
  */
 export const PYTHON_FLAGS = ['-S', '-s', '-P', '-B'] as const;
 /**
- * One thread and fixed seeds, so that the same functions are compiled at the same moments; and the script by the name it
- * is given, because its folder would decide on what kind of module it is.
+ * One thread and fixed seeds make JIT compilation deterministic. Symlinks are preserved, because the script's real
+ * directory would determine its module type.
  */
 export const NODE_FLAGS = [
   '--predictable',
@@ -31,8 +31,8 @@ export const NODE_FLAGS = [
 ] as const;
 export const GCC_FLAGS = ['-O2', '-static', '-std=gnu11', '-Wall'] as const;
 /**
- * Before the random end of a folder for executables. The length of their path reaches them (glibc asks for it): not
- * TMPDIR.
+ * The prefix of the directory for executables. It ignores TMPDIR, because glibc reads the executable's path, whose
+ * length changes the counts.
  */
 export const SCRATCH_PREFIX = '/tmp/fsched-dataset-';
 const HEADERS = ['prng.h'] as const;
@@ -40,15 +40,15 @@ const HEADERS = ['prng.h'] as const;
 /** A program that is ready to run. */
 export interface Program {
   readonly name: string;
-  /** What file descriptor 3 is opened on: the executable, or the script. */
+  /** The executable or script, which is opened as file descriptor 3. */
   readonly file: string;
-  /** Before `/dev/fd/3 INPUT_SIZE`. */
+  /** The arguments that precede `/dev/fd/3 INPUT_SIZE`. */
   readonly interpreter: readonly string[];
   /** SHA-256 of its source and its headers. */
   readonly hash: string;
 }
 
-/** @throws Error that names the tool which is missing */
+/** @throws Error that names the missing tool */
 export async function findTools(): Promise<Tools> {
   const firstLine = async (command: string, args: readonly string[]): Promise<string> => {
     try {
@@ -69,7 +69,7 @@ export async function findTools(): Promise<Tools> {
 }
 
 /**
- * Valgrind emulates the CPUID of one of three CPUs, whichever the machine can follow (VEX, `guest_amd64_helpers.c`).
+ * Valgrind emulates the CPUID of one of three CPUs, the newest that the host supports (VEX, `guest_amd64_helpers.c`).
  */
 async function simulatedCpu(): Promise<string> {
   const flags = /^flags\s*:(.*)$/m.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1]?.split(' ') ?? [];
@@ -77,8 +77,8 @@ async function simulatedCpu(): Promise<string> {
 }
 
 /**
- * @param folder gets the executable
- * @throws Error that names the function whose source does not compile
+ * @param folder receives the executable
+ * @throws Error that names the function if its source does not compile
  */
 export async function prepare(each: CatalogueFunction, functions: string, folder: string): Promise<Program> {
   const source = join(functions, sourceName(each));
@@ -92,7 +92,7 @@ export async function prepare(each: CatalogueFunction, functions: string, folder
   }
   const file = join(folder, basename(each.name));
   try {
-    // In their folder and by their names: no path gets into the executable.
+    // Compile with relative names, so that the executable contains no path.
     await run('gcc', [...GCC_FLAGS, '-o', file, sourceName(each), '-lm'], { cwd: functions });
   } catch (cause) {
     throw new Error(`${each.name} does not compile: ${(cause as { stderr?: string }).stderr ?? cause}`, {
@@ -103,7 +103,7 @@ export async function prepare(each: CatalogueFunction, functions: string, folder
   return { name: each.name, file, interpreter: [], hash };
 }
 
-/** A copy of this process's Node: programs see the length of its path, too. */
+/** Copies this process's Node to a path of fixed length, because that length also changes the counts. */
 async function nodeIn(folder: string): Promise<string> {
   const path = join(folder, 'node');
   await copyFile(process.execPath, path, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE).catch(

@@ -5,15 +5,15 @@ export interface CurvePoint {
   readonly seconds: number;
 }
 
-/** What a function takes at one input size, by the ways it has. */
+/** A function's run time at one input size, by way count. */
 export interface FunctionCurve {
   readonly name: string;
   readonly inputSize: number;
-  /** By ways, ascending; some may be missing. */
+  /** Sorted by ways. Some way counts may be missing. */
   readonly points: readonly CurvePoint[];
-  /** With more ways than the cache has: what one execution tells, too. */
+  /** Simulated points with more ways than the cache has. */
   readonly beyond?: readonly CurvePoint[];
-  /** That the program uses; absent: not known. */
+  /** The memory pages that the program uses. Absent if unknown. */
   readonly pages?: number;
   /** See `MeasuredCurve.stalls`. */
   readonly stalls?: Float64Array;

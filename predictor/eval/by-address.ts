@@ -1,6 +1,6 @@
 /**
- * Curves of a cache that holds memory by its address, as cachegrind's does, of the executions that the data set has
- * counted. Those of the data set itself, and of benchmarks, are to be expected where pages lie by chance. Pure.
+ * Derives curves for a cache that selects sets by virtual address, as cachegrind does. The data set's own curves and
+ * those of benchmarks assume random page placement instead. Pure.
  */
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import { curveOf } from '../dataset/curve-of.ts';
@@ -9,7 +9,7 @@ import type { CurveSet } from '../dataset/types.ts';
 import { simulatedMisses } from '../onepass/counts.ts';
 import type { CacheGeometry } from '../types.ts';
 
-/** @throws when the sets of that cache weren't counted */
+/** @throws if the executions have no stack depths for that cache's sets */
 export function placedByAddress(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
   const curves = executions.map((execution) =>
     curveOf(

@@ -1,7 +1,7 @@
 /**
- * Curves as machines might have them, where misses cost what they do there: next to nothing where a program reads on,
- * since memory is fetched ahead; else from a little, where many are under way at once, to very much, where each waits
- * for the one before. Which of these a function does nobody knows, so each gets a price by chance. Pure.
+ * Derives curves with realistic miss costs. Streamed misses cost almost nothing, because they are prefetched. Other
+ * misses are cheap if many overlap, and very expensive if each depends on the previous one. Which applies to a
+ * function is unknown, so each function gets a random cost. Pure.
  */
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import type { CurveSet } from '../dataset/types.ts';
@@ -9,7 +9,7 @@ import { expectedMisses } from '../onepass/counts.ts';
 import { hash, randomFrom } from '../random.ts';
 import type { CacheGeometry } from '../types.ts';
 
-/** In instructions. A simulator takes 10 for a miss of the first level, and 100 for one of the last. */
+/** Costs in instructions. For comparison, the simulator charges 10 for an L1 miss and 100 for an LLC miss. */
 const L1_MISS = 5;
 const READ_ON = 6;
 const LEAST = 40;

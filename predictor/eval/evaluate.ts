@@ -1,4 +1,4 @@
-/** Asks methods about curves that they don't know, and holds their answers against them. */
+/** Has each method predict curves that it has not seen, and scores the predictions against the true curves. */
 import type { CurveSet, FunctionCurve } from '../dataset/types.ts';
 import type { MeasuredCurve } from '../types.ts';
 import { judge, type Verdict } from './judge.ts';
@@ -11,34 +11,34 @@ import { type Asked, type Summary, summarise } from './summary.ts';
 import { type Truth, truthOf } from './truth.ts';
 
 export interface EvaluationOptions {
-  /** What methods learn from; null: from `test` itself, without what is asked about. */
+  /** The training set. Null: cross-validate on `test`. */
   readonly train: CurveSet | null;
   readonly test: CurveSet;
-  /** What is so, where it isn't what benchmarks of `test` measure. @default test */
+  /** The true curves, if they differ from those that benchmarks measure. @default test */
   readonly truth?: CurveSet;
   readonly methods: readonly Method[];
   /** @default 1 */
   readonly seed?: number;
   /** @default SCENARIOS */
   readonly scenarios?: readonly Scenario[];
-  /** What is left out of training where there is no `train`. @default functions, then sizes */
+  /** What cross-validation leaves out if there is no `train`. @default functions, then sizes */
   readonly leaveOut?: readonly LeftOut[];
-  /** How often methods that are dear to train are trained. @default 10 */
+  /** The number of folds for methods that are expensive to train. @default 10 */
   readonly folds?: number | 'all';
-  /** Of the bootstrap. @default 1000 */
+  /** The number of bootstrap resamples. @default 1000 */
   readonly resamples?: number;
-  /** `train` is all that ships: methods are told so when all of it is learned from. @default false */
+  /** Whether `train` is the bundled data set. If all of it is used, methods may use bundled weights. @default false */
   readonly shipped?: boolean;
-  /** `truth` is of machines: curves by simulation don't tell what a miss costs there. @default false */
+  /** Whether `truth` has per-machine miss costs, which simulated curves do not reveal. @default false */
   readonly onMachines?: boolean;
 }
 
 export interface EvaluationPorts {
-  /** Microseconds of a clock that never goes back. @default no times */
+  /** A monotonic clock, in microseconds. @default predictions are not timed */
   readonly now?: () => number;
-  /** Lets the event loop turn; called every few hundred questions. */
+  /** Yields to the event loop. It is called every few hundred questions. */
   readonly breathe?: () => Promise<void>;
-  /** Told what goes on, in a few words. */
+  /** Receives short progress messages. */
   readonly progress?: (what: string) => void;
   readonly signal?: AbortSignal;
 }
@@ -51,24 +51,24 @@ export interface ReportRow extends Summary {
   readonly method: string;
 }
 
-/** Plain data. */
+/** The report is plain data, so that it can be written as JSON. */
 export interface Report {
   readonly seed: number;
   readonly extent: { readonly functions: number; readonly curves: number };
-  /** What was not done as one would expect, a sentence each. */
+  /** Warnings about anything that was skipped, one sentence each. */
   readonly notes: readonly string[];
   readonly rows: readonly ReportRow[];
 }
 
-/** The method that knows the truth. */
+/** The name of the reference method, which knows the true curves. */
 export const ORACLE = 'oracle';
 
-/** Predictions after which a method counts as warm. */
+/** A method's first predictions are not timed, because its code is not compiled yet. */
 const WARM_UP = 5;
 const BREATH = 200;
 const NEVER = new AbortController().signal;
 
-/** @throws Error when a method answers nonsense, naming it; the reason of the signal once that is aborted */
+/** @throws Error that names a method whose answer is invalid, or the signal's reason after an abort */
 export async function evaluate(options: EvaluationOptions, ports: EvaluationPorts = {}): Promise<Report> {
   const { seed = 1, methods, scenarios = SCENARIOS, onMachines = false } = options;
   const { test, train, shipped, notes } = usable(options);
@@ -78,7 +78,7 @@ export async function evaluate(options: EvaluationOptions, ports: EvaluationPort
   const rows: ReportRow[] = [];
   for (const leftOut of protocols) {
     const protocol: Protocol = leftOut === null ? 'train-test' : `leave-${leftOut}-out`;
-    // Who doesn't learn answers the same whatever is left out.
+    // An untrained method gives the same answers whatever is left out, so it is evaluated only once.
     const asked = leftOut === 'sizes' ? methods.filter(({ training }) => training !== 'none') : methods;
     const answers = new Map<string, Map<Scenario, Asked[]>>();
     for (const method of asked) {
@@ -138,7 +138,7 @@ function splitsFor(
   return splitsOf(test, leftOut ?? 'functions', training === 'light' ? 'all' : folds, seed);
 }
 
-/** All questions, in order. */
+/** All questions of an evaluation, in order, with the true curves. */
 interface Exam {
   readonly test: CurveSet;
   readonly truths: ReadonlyMap<FunctionCurve, Truth>;
@@ -194,7 +194,7 @@ async function examine(
   return answers;
 }
 
-/** Asks one fitted method; each benchmark is done once. */
+/** Returns a function that scores one fitted method on a question. Each benchmark is replayed only once. */
 function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NEVER }: EvaluationPorts) {
   const benchmarks = new Map<string, MeasuredCurve>();
   let questions = 0;
@@ -225,7 +225,7 @@ function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NE
   };
 }
 
-/** Of a benchmark that came out with so many points. */
+/** The executions that a benchmark needed for this many points. */
 const executionsOf = (points: number, scenario: Scenario): number =>
   scenario.points === 'one pass' ? Math.min(1, points) : points;
 

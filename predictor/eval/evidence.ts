@@ -1,18 +1,18 @@
-/** What baselines read from measured curves. Pure. */
+/** Helpers with which the baselines read measured curves. Pure. */
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { Answer } from './method.ts';
 import { isWithin, levelAt } from './truth.ts';
 
 export interface Evidence {
   readonly inputSize: number;
-  /** By ways of the cache asked about, which may be fractional; at least one. */
+  /** At least one point. Ways are those of the target cache, so they may be fractional. */
   readonly points: readonly { readonly ways: number; readonly seconds: number }[];
 }
 
-/** The answer of a method that has nothing to go by. */
+/** The answer of a method without evidence: all ways. */
 export const allOf = ({ ways }: CacheGeometry): Answer => ({ slowdown: null, quantiles: [], ways });
 
-/** Curves with points, the one nearest to the input size first. */
+/** The curves that have points, sorted by their distance from the input size. */
 export function nearestFirst(
   known: readonly MeasuredCurve[],
   inputSize: number,
@@ -38,7 +38,7 @@ function pointsIn({ points, wayBytes }: MeasuredCurve, geometry: CacheGeometry):
     .sort((left, right) => left.ways - right.ways);
 }
 
-/** Straight lines between the points, made to never rise; 1 with all ways. */
+/** Interpolates linearly between the points. The result is non-increasing, and is 1 with all ways. */
 export function interpolated({ points }: Evidence, geometry: CacheGeometry): number[] {
   const levels = points.map(({ ways, seconds }) => ({ ways, level: seconds }));
   const full = levelAt(levels, geometry.ways);
@@ -53,7 +53,7 @@ export function interpolated({ points }: Evidence, geometry: CacheGeometry): num
     .reverse();
 }
 
-/** The fewest measured ways that, like every larger measured number, stay within 5 % of the most. */
+/** The fewest measured ways from which on every measured time is within 5 % of the time with the most ways. */
 export function measuredKnee({ points }: Evidence, geometry: CacheGeometry): number {
   const full = points.at(-1)?.seconds ?? 1;
   const lastTooSlow = points.findLastIndex(({ seconds }) => !isWithin(seconds / full));

@@ -12,7 +12,7 @@ import { judge } from './judge.ts';
 import { type Asked, summarise } from './summary.ts';
 import { type Truth, truthOf } from './truth.ts';
 
-/** It does not affect a prediction at the measured size. */
+/** The way size is arbitrary, because it does not affect a prediction at the measured size. */
 const wayBytes = 2 ** 21;
 
 const curveOf = (profiler: string, times: readonly number[]): MeasuredCurve => ({

@@ -1,23 +1,23 @@
-/** One answer held against the truth. Pure. */
+/** Scores one answer against the true curve. Pure. */
 import { quantileCurve } from '../choose-ways.ts';
 import type { Answer } from './method.ts';
 import { isWithin, type Truth } from './truth.ts';
 
-/** A band narrower than this is a statement, not an estimate. */
+/** A band narrower than this counts as an exact value. */
 const POINT = 1e-9;
 
 export interface Verdict {
-  /** Of the predicted slowdown, as a share of the true one, at each number of ways measured; empty without a curve. */
+  /** The relative error of the predicted slowdown at each measured way count. Empty if the answer has no curve. */
   readonly errors: readonly number[];
   readonly ways: number;
   readonly oracle: number;
-  /** Slowdown at the ways chosen above that at the oracle's; at least 0. */
+  /** The slowdown at the chosen ways minus that at the oracle's, or 0 if that is negative. */
   readonly regret: number;
-  /** The slowdown at the ways chosen is within 5 % of the full cache. */
+  /** Whether the true slowdown at the chosen ways is at most 5 %. */
   readonly within: boolean;
   /**
-   * Ways at which the truth lies in the band from 5 % to 95 %, of all measured and of those where it has a width; null
-   * without a band.
+   * How often the 5 to 95 % band covers the truth, at all measured way counts and at those where it has a width. Null
+   * if the answer has no band.
    */
   readonly band: Band | null;
 }
@@ -29,7 +29,7 @@ interface Band {
   readonly wideCovered: number;
 }
 
-/** @throws Error for an answer that is none: that method is broken, and no figure of it is worth anything */
+/** @throws Error for an invalid answer, because all figures of a broken method are meaningless */
 export function judge(answer: Answer, truth: Truth): Verdict {
   assertSound(answer, truth.slowdown.length);
   const trueAt = (ways: number): number => truth.slowdown[ways - 1] ?? 1;

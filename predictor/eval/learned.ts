@@ -1,4 +1,4 @@
-/** The learned model, trained on the curves that it may know and judged like the others. */
+/** The neural model as an evaluation method, trained only on the curves of its training split. */
 import { chooseWays, DEFAULT_RISK } from '../choose-ways.ts';
 import type { CurveSet } from '../dataset/types.ts';
 import { guidedWays } from '../guided-ways.ts';
@@ -17,13 +17,13 @@ export const LEARNED: Method = {
   fit: async (train, options) => fitted(await learnedPredictor(train, options), DEFAULT_RISK, options),
 };
 
-/** The model itself, for who asks it for more than ways. */
+/** Returns the trained model itself, for callers that need more than a way count. */
 export const learnedPredictor = async (train: CurveSet, options: FitOptions): Promise<ModelPredictor> =>
   new ModelPredictor(await weightsOf(train, options));
 
-/** The same for several costs of a run that is too slow (`ChoiceOptions.risk`), each named by its cost. */
+/** One method for each cost of a too slow run (`ChoiceOptions.risk`), named after that cost. */
 export function learnedAt(risks: readonly number[], train = weightsOf): readonly Method[] {
-  // All are given the same curves to learn from, in the same order: one training serves them all.
+  // All of these methods get the same training curves in the same order, so they share one training.
   const trained = new Map<string, Promise<ModelWeights>>();
   return risks.map((risk) => ({
     ...LEARNED,
@@ -45,7 +45,7 @@ async function weightsOf(train: CurveSet, { shipped, seed, signal }: FitOptions)
 
 function fitted(predictor: ModelPredictor, risk: number, { onMachines }: FitOptions): Fitted {
   return {
-    // Few executions are spent on the choice first; the model says where the next one tells the most.
+    // With a small budget, the model picks the way count whose measurement most improves the choice.
     sampling: {
       exhaustive: true,
       looksBeyond: true,

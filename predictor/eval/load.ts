@@ -1,4 +1,4 @@
-/** Curves from a file. */
+/** Loads curves and counts from files. */
 
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -7,7 +7,7 @@ import { type CountedExecution, parseCounts } from '../dataset/counts-file.ts';
 import { parseCurves } from '../dataset/csv.ts';
 import type { CurveSet } from '../dataset/types.ts';
 
-/** @throws Error with a sentence that names the file, and the line where it is known */
+/** @throws Error that names the file, and the line if it is known */
 export async function loadCurves(path: string): Promise<CurveSet> {
   const text = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
     throw new Error(`${path} can't be read: ${error.code ?? error.message}`, { cause: error });
@@ -22,8 +22,8 @@ export async function loadCurves(path: string): Promise<CurveSet> {
 }
 
 /**
- * What was counted when the curves of a table were measured, from the folder that the table lies in.
- * @throws Error with a sentence that names the file
+ * Loads the raw counts behind a curve table, from `counts.jsonl` in the same directory.
+ * @throws Error that names the file
  */
 export async function loadCounts(table: string): Promise<CountedExecution[]> {
   const path = join(dirname(table), 'counts.jsonl');

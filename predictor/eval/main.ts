@@ -1,4 +1,4 @@
-/** `npm run predictor:eval`: the table that tells which method predicts best. */
+/** `npm run predictor:eval`: compares the accuracy of the prediction methods. */
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
@@ -25,7 +25,7 @@ interface Input {
   readonly truth: CurveSet;
 }
 
-/** Null after help. */
+/** Returns null after printing the help. */
 async function readInput(): Promise<Input | null> {
   const options = parseOptions(process.argv.slice(2), METHODS);
   if (options === 'help') {

@@ -1,16 +1,16 @@
 /**
- * What can be judged.
+ * The interface of the methods under evaluation.
  *
- * method     a way to answer questions; some learn from curves of other functions first
- * question   what a cluster knows of one task, and the input size and cache that it asks about
- * answer     ways, and the curve that they were chosen by where the method has one
- * sampling   which way counts a method wants a benchmark to measure
+ *     method     a way to answer questions; some are first trained on the curves of other functions
+ *     question   a task's measured curves, and the input size and cache to predict for
+ *     answer     a way count, and the predicted curve if the method has one
+ *     sampling   the way counts that a method wants a benchmark to measure
  */
 import type { CurveSet } from '../dataset/types.ts';
 import type { CacheGeometry, MeasuredCurve, Quantile } from '../types.ts';
 
 export interface Question {
-  /** Of one task, by a deterministic profiler; none of them may have points. */
+  /** The curves of one task, from a deterministic profiler. They may all be without points. */
   readonly known: readonly MeasuredCurve[];
   readonly inputSize: number;
   readonly geometry: CacheGeometry;
@@ -21,19 +21,19 @@ export interface Answer {
   readonly slowdown: readonly number[] | null;
   /** Empty where the method knows no uncertainty. */
   readonly quantiles: readonly Quantile[];
-  /** From 1 to all. */
+  /** Between 1 and all ways. */
   readonly ways: number;
 }
 
 export interface Sampling {
-  /** A benchmark without a limit measures every number of ways, unasked. */
+  /** Whether a benchmark without a budget measures every way count, without calling `next`. */
   readonly exhaustive: boolean;
-  /** It makes something of what one execution tells of larger caches. @default false */
+  /** Whether the method uses simulated points beyond the cache's way count. @default false */
   readonly looksBeyond?: boolean;
   /**
-   * The number of ways to measure next, or null when nothing more is worth an execution.
-   * @param curve measured so far
-   * @param budget executions that the whole benchmark may take
+   * Returns the way count to measure next, or null if no further execution is worthwhile.
+   * @param curve the points measured so far
+   * @param budget the execution limit of the whole benchmark
    */
   next(curve: MeasuredCurve, geometry: CacheGeometry, budget: number): number | null | Promise<number | null>;
 }
@@ -41,9 +41,9 @@ export interface Sampling {
 export interface FitOptions {
   readonly seed: number;
   readonly signal: AbortSignal;
-  /** The curves are all those that ship with the program, so weights that were trained on them may be taken instead. */
+  /** Whether the training curves are the whole bundled data set, so that the bundled weights may be used instead. */
   readonly shipped: boolean;
-  /** It will be asked about machines, where misses cost something else than was simulated. @default false */
+  /** Whether the true miss costs will differ from the simulated ones. @default false */
   readonly onMachines?: boolean;
 }
 
@@ -55,12 +55,12 @@ export interface Fitted {
 
 export interface Method {
   readonly name: string;
-  /** How dear it is to fit: `light` is fitted anew for each function left out, `heavy` once a fold. */
+  /** The cost of training. A `light` method is trained once per left-out function, and a `heavy` one once per fold. */
   readonly training: 'none' | 'light' | 'heavy';
   fit(train: CurveSet, options: FitOptions): Promise<Fitted>;
 }
 
-/** A method that learns nothing beforehand. */
+/** Creates a method that needs no training. */
 export function untrained(
   name: string,
   sampling: Sampling,

@@ -1,4 +1,4 @@
-/** All that is judged, in the order of the table; the oracle comes last by itself. */
+/** The evaluated methods, in the order of the table. The evaluation appends the oracle. */
 import { alwaysFull } from './baselines/always-full.ts';
 import { bisection } from './baselines/bisection.ts';
 import { CurveFitPredictor } from './baselines/curve-fit.ts';

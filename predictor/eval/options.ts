@@ -3,14 +3,14 @@ import { parseArgs } from 'node:util';
 import type { Method } from './method.ts';
 
 /**
- * What answers are held against. A cache where pages lie by chance, as in benchmarks, or by their address; or machines,
- * where a miss costs another time for each function.
+ * The true curves that answers are scored against: random page placement, as in benchmarks; placement by address; or
+ * machines on which each function has its own miss cost.
  */
 const TRUTHS = ['random', 'modulo', 'machine'] as const;
 export type TruthName = (typeof TRUTHS)[number];
 
 export interface CliOptions {
-  /** Paths; null: the curves that ship with the program. */
+  /** File paths. Null selects the bundled curves. */
   readonly train: string | null;
   readonly test: string | null;
   readonly json: boolean;
@@ -45,7 +45,7 @@ they have never seen.
               or machine, where a miss costs another time for each function,
               and runs in held ways tell it; from counts.jsonl beside --test`;
 
-/** @throws Error with a sentence about what is wrong */
+/** @throws Error that names the invalid option */
 export function parseOptions(args: readonly string[], known: readonly Method[]): CliOptions | 'help' {
   const { values } = parseArgs({
     args: [...args],
@@ -83,7 +83,7 @@ function truthNamed(name: string): TruthName {
 
 const foldsOf = (text: string): number | 'all' => (text === 'all' ? text : wholeNumber('--folds', text, 2));
 
-/** @throws Error with a sentence about what is wrong */
+/** @throws Error that names the flag and its lower bound */
 export function wholeNumber(flag: string, text: string, least: number): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= least) return value;

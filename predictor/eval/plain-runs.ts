@@ -1,4 +1,4 @@
-/** What runs tell that nobody profiled, beside the benchmarks that a question comes with. Pure. */
+/** Simulates the evidence from unprofiled runs, which some scenarios add to the benchmarks. Pure. */
 import type { FunctionCurve } from '../dataset/types.ts';
 import { ranAt } from '../model/examples.ts';
 import { hash, normalFrom, randomFrom } from '../random.ts';
@@ -6,7 +6,7 @@ import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { Case, Scenario } from './scenarios.ts';
 import type { Truth } from './truth.ts';
 
-/** By which the time of a run differs from the next, as a share of it. */
+/** The relative standard deviation of a run's time. */
 const NOISE = 0.01;
 
 export function plainRuns(
@@ -23,7 +23,7 @@ export function plainRuns(
   });
 }
 
-/** One with a single way, and one with all. */
+/** Simulates two runs with enforced ways: one with a single way, and one with all. */
 function heldRuns(
   { name, inputSize }: FunctionCurve,
   slowdown: readonly number[],

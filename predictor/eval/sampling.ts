@@ -1,17 +1,17 @@
-/** Benchmarks replayed on curves that are known: a method sees of them what it would have measured. Pure. */
+/** Replays benchmarks on known curves, so that a method sees only the points that it would have measured. Pure. */
 import { nextWays } from '../adaptive-ways.ts';
 import type { FunctionCurve } from '../dataset/types.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { Sampling } from './method.ts';
 import { isWithin } from './truth.ts';
 
-/** Executions of one benchmark. */
+/** The number of executions that one benchmark may use. */
 export type Budget = number | 'all' | 'one pass';
 
-/** Once the curve is known to the product's tolerance what is left of the budget makes it finer. */
+/** Once the curve is resolved to the product's tolerance, the remaining budget refines it to the smaller ones. */
 const TOLERANCES = [0.03, 0.01, 0.001];
 
-/** The benchmark of the product. */
+/** The product's adaptive benchmark. */
 export const ADAPTIVE: Sampling = {
   exhaustive: true,
   next: (curve, { ways }) => {
@@ -23,10 +23,10 @@ export const ADAPTIVE: Sampling = {
   },
 };
 
-/** Needs no benchmark. */
+/** For methods that need no benchmark. */
 export const NONE: Sampling = { exhaustive: false, next: () => null };
 
-/** The full cache, then by halves the fewest ways within 5 % of it. */
+/** Measures the full cache, and then bisects for the fewest ways within 5 % of it. */
 export const BISECTION: Sampling = {
   exhaustive: false,
   next: ({ points }, { ways }) => {
@@ -40,7 +40,7 @@ export const BISECTION: Sampling = {
   },
 };
 
-/** The measured points that a benchmark of `truth` yields; where a point is missing the nearest is taken instead. */
+/** Returns the points that a benchmark of `truth` would measure. A missing point is replaced by the nearest one. */
 export async function benchmark(
   truth: FunctionCurve,
   geometry: CacheGeometry,

@@ -1,4 +1,4 @@
-/** What is asked of a method. Pure. */
+/** The evaluation scenarios, and the questions that each one generates. Pure. */
 import type { CurveSet, FunctionCurve } from '../dataset/types.ts';
 import { hash, randomFrom } from '../random.ts';
 import type { Budget } from './sampling.ts';
@@ -7,17 +7,20 @@ const MODES = ['benchmarked', 'assisted-1', 'assisted-middle', 'assisted-2'] as 
 const HALF_MODES = ['assisted-1-half', 'assisted-middle-half', 'assisted-x4-half'] as const;
 const RAN_MODES = ['assisted-1-ran', 'assisted-middle-ran'] as const;
 const HELD_MODES = ['benchmarked-held', 'assisted-1-held'] as const;
-/** How many times as large or small the other size may be; of the last, must be more than that before. */
+/** The largest ratio between the benchmarked and the requested size. `assisted-far` is any ratio above 8. */
 const DISTANCES = { 'assisted-x2': 2, 'assisted-x4': 4, 'assisted-x8': 8, 'assisted-far': null } as const;
 type DistanceMode = keyof typeof DISTANCES;
 
 export interface Scenario {
   /**
-   * `benchmarked`: the size asked was benchmarked; `assisted-1`: any one other size of the function was;
-   * `assisted-middle`: that in the middle of its sizes was, as someone would choose it; `assisted-2`: two others were;
-   * `-half`: and one of about half of that size; `-ran`: and the size asked ran, so that its footprint is known;
-   * `-held`: and what was benchmarked ran in held ways, once with one and once with all; `assisted-x2` and so on:
-   * `assisted-1` by how far the other size is.
+   * Which evidence a method gets:
+   * - `benchmarked`: a benchmark at the requested size
+   * - `assisted-1`, `assisted-2`: benchmarks at any one or two other sizes
+   * - `assisted-middle`: a benchmark at the function's median size, as a user would choose it
+   * - `assisted-x2` and so on: like `assisted-1`, restricted by the ratio of the sizes
+   * - suffix `-half`: also a benchmark at about half of the benchmarked size
+   * - suffix `-ran`: also a run at the requested size, which gives its footprint
+   * - suffix `-held`: also two runs at the benchmarked size with enforced ways, one with one way and one with all
    */
   readonly mode:
     | (typeof MODES)[number]
@@ -25,7 +28,7 @@ export interface Scenario {
     | (typeof RAN_MODES)[number]
     | (typeof HELD_MODES)[number]
     | DistanceMode;
-  /** Executions that the benchmark of one size may take. */
+  /** The number of executions that the benchmark of one size may use. */
   readonly points: Budget;
 }
 
@@ -39,25 +42,25 @@ export const QUICK_SCENARIOS: readonly Scenario[] = SCENARIOS.filter(
   ({ points }) => points === 3 || points === 'one pass',
 );
 
-/** Asked of benchmarks by one execution only: those of the product. */
+/** These scenarios use only one-pass benchmarks, as the product does. */
 export const FURTHER_SCENARIOS: readonly Scenario[] = [
   ...HALF_MODES,
   ...RAN_MODES,
   ...(Object.keys(DISTANCES) as DistanceMode[]),
 ].map((mode) => ({ mode, points: 'one pass' }));
 
-/** Where nobody knows what a miss costs. */
+/** The scenarios in which the cost of a miss is unknown. */
 export const MACHINE_SCENARIOS: readonly Scenario[] = (
   ['benchmarked', 'benchmarked-held', 'assisted-1', 'assisted-1-held'] as const
 ).map((mode) => ({ mode, points: 'one pass' }));
 
-/** One curve to predict, and those that may be benchmarked for it. */
+/** One curve to predict, and the curves that may be benchmarked as evidence for it. */
 export interface Case {
   readonly asked: FunctionCurve;
   readonly known: readonly FunctionCurve[];
 }
 
-/** In the order of `curves`: the same seed gives the same cases. */
+/** Returns the cases in the order of `curves`. The same seed gives the same cases. */
 export function casesOf(mode: Scenario['mode'], { curves }: CurveSet, seed: number): Case[] {
   const byFunction = Map.groupBy(curves, ({ name }) => name);
   return curves.flatMap((asked) => {
@@ -66,7 +69,7 @@ export function casesOf(mode: Scenario['mode'], { curves }: CurveSet, seed: numb
   });
 }
 
-/** @param own all of the function */
+/** @param own all curves of the function */
 function knownFor(
   mode: Scenario['mode'],
   asked: FunctionCurve,
@@ -102,10 +105,10 @@ function knownFor(
   }
 }
 
-/** Sizes of a function lie a factor of about two apart, seldom exactly. */
+/** Successive sizes of a function differ by roughly a factor of two, but seldom exactly. */
 const ABOUT_HALF = { least: 0.4, most: 0.625 } as const;
 
-/** Those that have a size of about half, each with the nearest to it. */
+/** Pairs each curve with the one nearest to half its size, and drops the curves that have none. */
 function withHalf(curves: readonly FunctionCurve[], others: readonly FunctionCurve[]): FunctionCurve[][] {
   return curves.flatMap((curve) => {
     const shareOf = ({ inputSize }: FunctionCurve): number => inputSize / curve.inputSize;
@@ -127,7 +130,9 @@ function middleOf(curves: readonly FunctionCurve[]): FunctionCurve | undefined {
   return bySize[Math.floor(bySize.length / 2)];
 }
 
-/** One pair around the size asked and one on one side of it, by chance; where there are none, others. */
+/**
+ * Draws one pair of sizes around the requested size and one pair on one side of it, or other pairs if there are none.
+ */
 function pairsFor(asked: FunctionCurve, others: readonly FunctionCurve[], seed: number): FunctionCurve[][] {
   const random = randomFrom(hash(seed, `${asked.name},${asked.inputSize}`));
   const pairs = others.flatMap((first, index) => others.slice(index + 1).map((second) => [first, second]));

@@ -1,8 +1,8 @@
-/** Which curves a method learns from before it is asked about which. Pure. */
+/** Splits curves into training and test sets for cross-validation. Pure. */
 import type { CurveSet, FunctionCurve } from '../dataset/types.ts';
 import { hash } from '../random.ts';
 
-/** `sizes`: of the functions asked about, only the size asked is new. */
+/** With `sizes`, only the requested size is left out, and the function's other sizes are in the training set. */
 export type LeftOut = 'functions' | 'sizes';
 
 export interface Split {
@@ -11,9 +11,9 @@ export interface Split {
 }
 
 /**
- * Each curve is asked about in one split, and neither it nor, for `functions`, any other of its function is learned
- * from there.
- * @param folds of even extent, dealt by a hash of the name; `all`: one a function, or a curve
+ * Each curve is tested in exactly one split, and is not in that split's training set. With `functions`, neither is any
+ * other curve of its function.
+ * @param folds the number of equally large folds, assigned by a hash of the name. `all` leaves one out at a time
  */
 export function splitsOf(set: CurveSet, leftOut: LeftOut, folds: number | 'all', seed: number): Split[] {
   const keyOf = ({ name, inputSize }: FunctionCurve): string =>

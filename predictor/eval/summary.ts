@@ -1,9 +1,12 @@
-/** Figures of many verdicts. Pure. */
+/** Summary statistics over many scored answers. Pure. */
 
 import { randomFrom } from '../random.ts';
 import type { Verdict } from './judge.ts';
 
-/** With its 95 % confidence interval, by bootstrap over functions: questions about one function are not independent. */
+/**
+ * A value and its 95 % confidence interval. The bootstrap resamples whole functions, because the questions about one
+ * function are not independent.
+ */
 export interface Estimate {
   readonly value: number;
   readonly low: number;
@@ -13,22 +16,22 @@ export interface Estimate {
 export interface Summary {
   readonly questions: number;
   readonly functions: number;
-  /** |predicted - true| / true of the slowdown over all way counts measured; null without curves. */
+  /** The mean relative error of the slowdown, over all measured way counts. Null if the method predicts no curves. */
   readonly error: Estimate | null;
   readonly errorP95: number | null;
-  /** |chosen - the oracle's|, mean. */
+  /** The mean absolute difference between the chosen ways and the oracle's. */
   readonly errorWays: Estimate;
-  /** Slowdown above that of the oracle's choice, mean; 0.01 is 1 % of the time with the full cache. */
+  /** The mean slowdown beyond that of the oracle's choice. 0.01 is 1 % of the time with the full cache. */
   readonly regret: Estimate;
   /** Share of choices within 5 % of the full cache. */
   readonly within: Estimate;
-  /** All ways chosen by all ways that the oracle chose. */
+  /** The sum of the chosen ways, divided by the sum of the oracle's. */
   readonly waysRatio: Estimate;
-  /** Mean of the ratios of single choices. */
+  /** The mean of that ratio over the individual choices. */
   readonly meanWaysRatio: Estimate;
-  /** Benchmark executions a question, mean; null for the oracle, which needs none and all. */
+  /** The mean number of benchmark executions per question. Null for the oracle. */
   readonly executions: number | null;
-  /** Median of a prediction, warm; null where no clock was given. */
+  /** The median time of a prediction after warm-up. Null if no clock was given. */
   readonly microseconds: number | null;
   /** Share of true slowdowns in the band from 5 % to 95 %; null without a band. */
   readonly coverage: { readonly all: number; readonly wide: number | null } | null;
@@ -61,7 +64,7 @@ const METRICS = {
   meanWaysRatio: (sums) => sums.ratios / sums.questions,
 } as const satisfies Record<string, (sums: Sums) => number>;
 
-/** @param asked at least one */
+/** @param asked must not be empty */
 export function summarise(
   asked: readonly Asked[],
   { seed, resamples }: { readonly seed: number; readonly resamples: number },
@@ -153,7 +156,7 @@ function coverageOf(asked: readonly Asked[]): Summary['coverage'] {
 
 const sorted = (values: readonly number[]): Float64Array => Float64Array.from(values).sort();
 
-/** On a straight line between neighbours; null of nothing. */
+/** Interpolates linearly between neighbouring values. Returns null for an empty list. */
 function quantile(ascending: ArrayLike<number>, level: number): number | null {
   const position = level * (ascending.length - 1);
   const below = ascending[Math.floor(position)];

@@ -1,4 +1,4 @@
-/** A report for people, 80 columns wide. Pure. */
+/** Formats an evaluation report as a table of 80 columns. Pure. */
 import { ORACLE, type Protocol, type Report, type ReportRow } from './evaluate.ts';
 import type { Scenario } from './scenarios.ts';
 import type { Estimate } from './summary.ts';

@@ -1,6 +1,6 @@
 /**
- * `npm run predictor:trade-off`: what it buys to count a run that is too slow as dearer. Judged on functions that the
- * model has never seen, and drawn into the documentation.
+ * `npm run predictor:trade-off`: evaluates several costs of a too slow run on unseen functions, and draws the result
+ * into docs/trade-off.svg.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,18 +1,18 @@
-/** Draws the share of choices that are fast enough against the ways that they take, by what a slow run costs. Pure. */
+/** Plots the share of fast enough choices against the ways that they use, for each cost of a too slow run. Pure. */
 import { escapeXml, svgPage } from '../svg-page.ts';
 
 interface TradeOff {
   /** See `ChoiceOptions.risk`. */
   readonly risk: number;
-  /** Of choices, within the allowed slowdown. */
+  /** The share of choices that meet the slowdown limit. */
   readonly within: number;
-  /** Ways chosen by the fewest that do. */
+  /** The chosen ways, divided by the fewest that meet the limit. */
   readonly waysRatio: number;
 }
 
 interface TradeOffPicture {
   readonly lines: readonly { readonly name: string; readonly points: readonly TradeOff[] }[];
-  /** The cost that is in use. */
+  /** The cost that the product uses. */
   readonly chosen: number;
 }
 
@@ -24,7 +24,7 @@ const COLOURS: readonly (readonly [string, string])[] = [
   ['#0b62b8', '#6cb2ff'],
   ['#b3400a', '#ff9a5c'],
 ];
-/** Between lines of the grid. */
+/** The spacing of the grid lines. */
 const STEP = { within: 0.02, ways: 0.1 } as const;
 
 const round = (value: number): number => Math.round(value * 10) / 10;
@@ -85,7 +85,7 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
   });
 }
 
-/** Multiples of the step around all values. */
+/** The consecutive multiples of `step` that enclose all values. */
 function gridOf(values: readonly number[], step: number): number[] {
   const first = Math.floor(Math.min(...values) / step);
   const last = Math.max(first + 1, Math.ceil(Math.max(...values) / step));

@@ -1,21 +1,21 @@
-/** What is so: the answers that methods are held against. Pure. */
+/** The true curves and optimal choices against which methods are scored. Pure. */
 import { DEFAULT_MAX_SLOWDOWN } from '../choose-ways.ts';
 import type { FunctionCurve } from '../dataset/types.ts';
 import type { CacheGeometry } from '../types.ts';
 
-/** Of rounding, where a slowdown is held against the one allowed. */
+/** The rounding tolerance for comparing a slowdown with its limit. */
 const EPSILON = 1e-9;
 
 export interface Truth {
-  /** Slowdown relative to the most ways measured, for 1..ways ways; on a straight line where a point is missing. */
+  /** The slowdown for 1..ways ways, relative to the most ways measured. Missing points are interpolated linearly. */
   readonly slowdown: readonly number[];
-  /** The way counts that were measured: predicted slowdowns are held against these only. */
+  /** The measured way counts. Predicted slowdowns are scored only at these. */
   readonly measured: readonly number[];
   /** The fewest ways that stay within 5 % of the full cache, as does every larger number. */
   readonly oracle: number;
 }
 
-/** Null for a curve of less than two points: it says nothing about cache. */
+/** Returns null for a curve with fewer than two points, which shows no dependence on the cache. */
 export function truthOf(curve: FunctionCurve, geometry: CacheGeometry): Truth | null {
   const points = curve.points.filter(
     ({ ways, seconds }) => ways >= 1 && ways <= geometry.ways && Number.isFinite(seconds) && seconds > 0,
@@ -34,7 +34,7 @@ export function truthOf(curve: FunctionCurve, geometry: CacheGeometry): Truth | 
 
 export const isWithin = (slowdown: number): boolean => slowdown <= DEFAULT_MAX_SLOWDOWN + EPSILON;
 
-/** On a straight line between points, beyond them the outermost. */
+/** Interpolates linearly between the points, and is constant beyond the outermost. */
 export function levelAt(
   points: readonly { readonly ways: number; readonly level: number }[],
   ways: number,

@@ -21,7 +21,7 @@ export const BIN_BYTES = Float64Array.from(
 const L2_WAYS = 8;
 const MAX_TABLES = 256;
 
-/** Fractional, and within the bins. */
+/** Returns a fractional bin index, clamped to the range of the bins. */
 export const binOf = (bytes: number): number =>
   Math.min(BIN_BYTES.length - 1, Math.log2(Math.max(1, bytes / NEAREST_BYTES)) * BINS_PER_DOUBLING);
 

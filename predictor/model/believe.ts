@@ -1,15 +1,15 @@
-/** From what the network says to a prediction that agrees with what was measured and with what cache can do. Pure. */
+/** Turns the network's output into a prediction that is monotonic and agrees with the measurements. Pure. */
 import { expectedAbove, quantileOf, type SlowdownTail } from '../slowdown-tail.ts';
 import type { Prediction, Quantile } from '../types.ts';
 import type { KnownCurve } from './known-curve.ts';
 
 const LEVELS = [0.05, 0.25, 0.5, 0.75, 0.9, 0.95];
-/** Faded by a change of behaviour: no fact any more. */
+/** A curve whose weight has decayed below this, after a change of behaviour, no longer constrains the prediction. */
 const FACT_WEIGHT = 0.5;
 
 /**
- * @param probabilities of exceeding each threshold, for 1..ways - 1 ways, row by row
- * @param measured at the input size asked for; null when that was not measured
+ * @param probabilities the probability of exceeding each threshold, with one row for each of 1..ways - 1 ways
+ * @param measured the curve at the requested input size, or null if that size was not measured
  */
 export function believe(
   probabilities: Float32Array,
@@ -22,7 +22,7 @@ export function believe(
   const within = (slowdown: number, ways: number): number => {
     if (facts === null || ways === all) return slowdown;
     const { low, high } = facts.at(ways);
-    // Nobody measured fewer ways than the first point: there is no upper bound there.
+    // Below the fewest measured ways, the measurements give no upper bound.
     const top = ways < (facts.ways[0] ?? 1) ? slowdown : Math.exp(high);
     return Math.max(1, Math.exp(low), Math.min(top, slowdown));
   };

@@ -1,21 +1,24 @@
-/** What the network is told of the reuse distances behind known curves. Pure. */
+/** Network inputs from the reuse distances that are estimated from measured curves (distances.ts). Pure. */
 import { Distances } from './distances.ts';
 import type { KnownCurve } from './known-curve.ts';
 import { loudness } from './scales.ts';
 import type { Witnesses } from './witnesses.ts';
 
-/** Costs, relative to the time with the whole cache, of which it is told how far accesses reach that have them. */
+/**
+ * For each of these costs, relative to the time with the whole cache, the network gets the distance beyond which
+ * misses would cost at most that much.
+ */
 const EDGES = [0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.003, 0.001];
-/** Of the input size, by which distances may grow. */
+/** Powers of the input size by which distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
-/** Bins of the histogram that are shown: doublings from a row's ways, if distances grow as the input does. */
+/** The histogram bins that the network gets, in doublings from a row's way count, assuming linear growth. */
 const WINDOW = Array.from({ length: 12 }, (_, i) => i / 2 - 2);
-/** A single bin costs little: so many times as much is spread out as slowdowns are. */
+/** The cost of a single bin is small, so it is multiplied by this before it is scaled like a slowdown. */
 const GAIN = 10;
 
-/** Columns of one curve: the same in all rows, and those of a number of ways. */
+/** The numbers of columns for one curve: those shared by all rows, and those that depend on the way count. */
 const OF_CURVE = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
-/** Of both curves. */
+/** The numbers of columns for both curves. */
 export const OF_DISTANCES = { shared: 2 * OF_CURVE.shared, byWays: 2 * OF_CURVE.byWays } as const;
 
 interface Columns {
@@ -29,8 +32,8 @@ const NONE: Columns = {
 };
 
 /**
- * Columns are 0 for what isn't known.
- * @param power of the size by which the working set grew between the two curves
+ * Columns are 0 where the data is missing.
+ * @param power the power of the input size by which the working set grew between the two curves
  */
 export function byDistances(
   { first, second, pages }: Witnesses,

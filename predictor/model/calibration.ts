@@ -1,8 +1,8 @@
 /**
- * What a simulated curve means on a machine. A simulator counts misses and takes one price for all of them; in memory
- * they cost next to nothing where a program reads on, and many times as much where each waits for the one before. The
- * time with k ways is a line in the simulated one all the same, `t(k) = A + c M(k)`, and runs in held ways tell it.
- * Pure.
+ * Calibrates a simulated curve to a real machine. The simulator charges the same price for every miss. Real misses
+ * cost almost nothing when they are prefetched, and many times more when each depends on the previous one. The real
+ * time with k ways is still linear in the simulated one, `t(k) = A + c M(k)`, so runs with enforced ways reveal the
+ * price. Pure.
  */
 import { projected } from '../hierarchy/simulation.ts';
 import {
@@ -16,32 +16,32 @@ import {
 import { KnownCurve } from './known-curve.ts';
 import { widened } from './widen.ts';
 
-/** Of the logarithm of the price, before there are runs: it may be any within two orders of magnitude. */
+/** The prior standard deviation of the log price, which allows for about two orders of magnitude. */
 const SPREAD = 1.2;
-/** What no runs take away of it: which misses are cheap differs along a curve, and from size to size. */
+/** The uncertainty that no number of runs removes, because the price varies along a curve and between sizes. */
 const LEAST_SPREAD = 0.25;
-/** Prices are tried in steps of a tenth of `SPREAD`, up to three to either side. */
+/** The grid of log prices: steps of a tenth of `SPREAD`, up to three times `SPREAD` on either side. */
 const TRIED = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
-/** By how much, as a share of its time, a run differs from the next; and more runs don't average all of it out. */
+/** The relative noise of one run's time, and the systematic error that does not average out over many runs. */
 const NOISE = 0.01;
 const BIAS = 0.003;
-/** While nothing is known half of the allowance is aimed at. */
+/** Without calibration runs, the target is half of the allowed slowdown. */
 const UNTOLD: Calibration = { price: 1, aim: 0.5, runs: 0 };
 const CAUTION = -Math.log(UNTOLD.aim) / SPREAD;
-/** What counts for less has faded since the task changed its behaviour. */
+/** Runs with less weight than this predate a change of behaviour, and are ignored. */
 const LEAST_WEIGHT = 0.5;
-/** So much of the time with the whole cache remains, whatever a larger one saves. */
+/** A repriced time is at least this fraction of the time with the whole cache. */
 const LEAST_TIME = 0.05;
 
 interface Point {
-  /** Simulated, as a multiple of the time with all ways. */
+  /** The simulated time, relative to that with all ways. */
   readonly level: number;
-  /** Of the time that runs took, in log. */
+  /** The mean log time of the runs. */
   readonly time: number;
   readonly runs: number;
 }
 
-/** Null where nothing was simulated, or runs show that nobody holds their ways: then the price plays no part. */
+/** Returns null if the price is irrelevant: nothing was simulated, or the runs show that ways are not enforced. */
 export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGeometry): Calibration | null {
   const simulated = known.filter(isSimulated);
   const held = known.filter((curve) => isHeld(curve, geometry));
@@ -56,8 +56,7 @@ export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGe
 }
 
 /**
- * By curves as they are to be expected on the machine that is asked about, rather than as they were simulated. The band
- * is as much wider as the price is in doubt.
+ * Predicts from curves that are repriced for the target machine, and widens the band by the uncertainty of the price.
  */
 export function predictOnMachine(
   predictor: Pick<Predictor, 'predict'>,
@@ -87,7 +86,7 @@ function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): rea
   return known.filter((curve) => !isSimulated(curve) || !curve.hierarchy === !nearest?.hierarchy);
 }
 
-/** So many times as much lost by the lack of cache, or won by more of it. */
+/** Multiplies by `price` the time that is lost with less cache, or gained with more. */
 function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number): MeasuredCurve {
   const full = KnownCurve.of(curve, geometry)?.fullSeconds;
   if (price === 1 || full === undefined) return curve;
@@ -100,14 +99,14 @@ function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number):
 
 const priced = (level: number, price: number): number => Math.max(LEAST_TIME, 1 + price * (level - 1));
 
-/** On a machine like the one that is asked about. */
+/** Whether a curve was timed with enforced ways, on a cache with the target's way size, and is still current. */
 const isHeld = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry: CacheGeometry): boolean =>
   (profiler === 'run' || profiler === 'resctrl') && wayBytes === geometry.wayBytes && weight >= LEAST_WEIGHT;
 
 const isUnheld = ({ profiler, origin }: MeasuredCurve): boolean =>
   origin === 'run' && profiler === 'wallclock';
 
-/** None where that input size was not simulated. */
+/** Pairs timed points with simulated ones. Returns none if the input size was not simulated. */
 function pointsOf(
   held: MeasuredCurve,
   simulated: readonly MeasuredCurve[],
@@ -124,7 +123,10 @@ function pointsOf(
   });
 }
 
-/** Mean and spread of its logarithm, by Bayes; what the whole cache gives is free for each machine and input size. */
+/**
+ * The posterior mean and standard deviation of the log price. The time with the whole cache is a free parameter for
+ * each machine and input size.
+ */
 function likelyPrice(machines: readonly (readonly Point[])[]): {
   readonly centre: number;
   readonly spread: number;
@@ -142,7 +144,7 @@ function likelyPrice(machines: readonly (readonly Point[])[]): {
   return { centre, spread: Math.sqrt(expected((log) => (log - centre) ** 2)) };
 }
 
-/** Squares of what the price leaves unexplained, by what chance does. */
+/** The chi-squared misfit of a price: the squared residuals, divided by their expected variance. */
 function misfitOf(points: readonly Point[], price: number): number {
   const rest = points.map(({ level, time, runs }) => ({
     value: time - Math.log(priced(level, price)),

@@ -1,37 +1,38 @@
 /**
- * The reuse distances behind a curve. Pages lie by chance, so a curve is their histogram blurred as by Poisson, and the
- * more so the fewer ways there are: a small input's curve, merely stretched, is too soft for a large one. Here the blur is
- * taken out (Richardson, 1972; Lucy, 1974), the distances are stretched, and it is put in anew. Pure.
+ * Estimates the reuse distances behind a curve. Under random page placement, a curve is their histogram blurred by a
+ * Poisson distribution, and the blur is stronger at fewer ways. Simply stretching a small input's curve would
+ * therefore be too smooth for a large input. This module removes the blur (Richardson, 1972; Lucy, 1974), stretches
+ * the distances, and applies the blur again. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
 import { clamp } from './scales.ts';
 
-/** Distances are log2 of ways. Bins begin at a quarter of a way, and each doubling has so many. */
+/** Distances are in log2 ways. The bins start at a quarter of a way, with four bins per doubling. */
 const NEAREST = -2;
 const A_DOUBLING = 4;
 const MOST_BINS = 12 * A_DOUBLING;
-/** Each makes the histogram sharper. */
+/** The Richardson-Lucy iterations. Each one sharpens the histogram. */
 const ROUNDS = 40;
-/** A step to more ways that turns fewer of a bin's accesses into hits has nothing to do with it. */
+/** A bin is ignored for a step to more ways that turns less than this share of its accesses into hits. */
 const LEAST_SHARE = 1e-3;
-/** Fewer points tell nothing that the curve doesn't. */
+/** With fewer points, the estimate adds nothing to the curve itself. */
 const FEWEST_POINTS = 8;
-/** Odds are looked up for distances from 2^-6 to 2^10 ways, in so many steps for each doubling. */
+/** Miss probabilities are tabulated for distances from 2^-6 to 2^10 ways, with 16 steps per doubling. */
 const TABLE = { from: -6, steps: 16, length: 16 * 16 + 1, mostWays: 512 } as const;
-/** So much of a time is not that of misses, at least. */
+/** At least this fraction of the time is assumed to be work other than misses. */
 const LEAST_WORK = 0.05;
 
 export class Distances {
-  /** By bin: the time that is lost if all its accesses miss, relative to that with the whole cache. */
+  /** For each bin, the time lost if all its accesses miss, relative to the time with the whole cache. */
   readonly #costs: Float64Array;
-  /** The same of each bin together with all further ones. */
+  /** The suffix sums of `#costs`. */
   readonly #beyond: Float64Array;
-  /** Of the first bin, in the cache that is asked about. */
+  /** The distance of the first bin, in log2 ways of the target cache. */
   readonly #nearest: number;
   readonly #all: number;
   readonly #work: number;
 
-  /** Null: too few of its points were measured. */
+  /** Returns null if the curve has too few points. */
   static of(curve: KnownCurve, all: number): Distances | null {
     return curve.ways.length < FEWEST_POINTS ? null : new Distances(curve, all);
   }
@@ -46,20 +47,20 @@ export class Distances {
     this.#work = Math.max(LEAST_WORK, 1 - this.#lost(all, 0));
   }
 
-  /** Log slowdown by ways if all distances double so many times. */
+  /** The log slowdown by way count, after all distances have doubled this many times. */
   stretched(doublings: number): (ways: number) => number {
     const full = this.#work + this.#lost(this.#all, doublings);
     return (ways) => Math.log((this.#work + this.#lost(ways, doublings)) / full);
   }
 
-  /** What it costs if all accesses from so far on miss. */
+  /** The cost if all accesses at this distance or further miss. */
   beyond(distance: number): number {
     const at = clamp((distance - this.#nearest) * A_DOUBLING, 0, this.#costs.length);
     const bin = Math.floor(at);
     return (this.#beyond[bin] ?? 0) - (at - bin) * (this.#costs[bin] ?? 0);
   }
 
-  /** The distance beyond which accesses cost no more than that. */
+  /** The distance beyond which misses cost at most `cost` in total. */
   edge(cost: number): number {
     const bin = this.#beyond.findLastIndex((each) => each > cost);
     if (bin < 0) return this.#nearest;
@@ -79,13 +80,13 @@ export class Distances {
   }
 }
 
-/** From one measured number of ways to the next. */
+/** The step from one measured way count to the next. */
 interface Step {
-  /** Relative to the time with the whole cache. */
+  /** The time that the step saves, relative to the time with the whole cache. */
   readonly saved: number;
-  /** The first bin that it has to do with. */
+  /** The first bin that the step affects. */
   readonly from: number;
-  /** From that bin on: the share of its accesses that the step turns into hits. */
+  /** For each bin starting at `from`, the share of its accesses that the step turns into hits. */
   readonly shares: readonly number[];
 }
 
@@ -108,7 +109,9 @@ function stepsOf({ ways, wayShare, levels }: KnownCurve, bins: number): Step[] {
   });
 }
 
-/** Costs by bin that explain what each step saves: those of a step that saved more than they explain grow. */
+/**
+ * Finds the bin costs that explain each step's saving, by scaling up the bins of steps that saved more than expected.
+ */
 function sharpened(curve: KnownCurve): Float64Array {
   const furthest = Math.log2((curve.ways.at(-1) ?? 1) / curve.wayShare);
   const bins = clamp(Math.floor((furthest - NEAREST) * A_DOUBLING) + 1, 1, MOST_BINS);
@@ -126,7 +129,7 @@ function sharpened(curve: KnownCurve): Float64Array {
   return costs;
 }
 
-/** Nothing is divided by 0, and no number comes so near to it that processors take many times as long for it. */
+/** Prevents division by zero, and subnormal numbers, which processors handle many times more slowly. */
 const TINY = 1e-30;
 
 function explainedBy(costs: Float64Array, { from, shares }: Step): number {
@@ -143,11 +146,16 @@ function addShares(sums: Float64Array, { from, shares }: Step, times: number): v
 const placeOf = (distance: number): number => Math.round((distance - TABLE.from) * TABLE.steps);
 
 const MEANS = Float64Array.from(TABLE, (_, at) => 2 ** (TABLE.from + at / TABLE.steps));
-/** By ways, as far as was asked; and the odds that exactly as many lines fell into a set as the last has ways. */
+/**
+ * `tails[k]` is the probability that at least k lines fall into a set, computed on demand. `exactly` is the
+ * probability of exactly k lines, for the last k in `tails`.
+ */
 const tails = [MEANS.map(() => 1)];
 const exactly = MEANS.map((mean) => Math.exp(-mean));
 
-/** `poissonTail` by `placeOf` a distance. Each table follows from the one before, which the first prediction feels. */
+/**
+ * `poissonTail`, indexed by `placeOf`. Each table is derived from the previous one, to keep the first prediction fast.
+ */
 function oddsOfMiss(ways: number): Float64Array {
   const whole = Math.max(1, clamp(Math.round(ways), 1, TABLE.mostWays));
   while (tails.length <= whole) {

@@ -1,8 +1,8 @@
 /**
- * Questions whose answers are known, made from curves of functions: some points of one or two sizes revealed, a size
- * asked for. Varied so that few functions teach much: caches with fewer ways are parts of the measured one, what was told
- * beyond it makes larger ones, a share of work without misses is added or taken away, points are revealed as benchmarks
- * do or at random, and some are noisy. Pure.
+ * Generates training examples from curves. An example reveals some points at one or two input sizes, and asks for the
+ * curve at one size. Augmentation multiplies the few functions: smaller caches are prefixes of the measured one,
+ * larger caches use the simulated points beyond it, cache-independent work is added or removed, points are revealed as
+ * a benchmark would or at random, and some get noise. Pure.
  */
 import { nextWays } from '../adaptive-ways.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
@@ -13,14 +13,14 @@ import type { Lesson } from './network.ts';
 import { THRESHOLDS } from './thresholds.ts';
 import { chooseWitnesses } from './witnesses.ts';
 
-/** The curves of one function or task, of one machine and instrument, at several input sizes. */
+/** The curves of one function or task at several input sizes, all from one machine and profiler. */
 export interface Family {
   readonly name: string;
   readonly geometry: CacheGeometry;
   readonly curves: readonly MeasuredCurve[];
 }
 
-/** A question and its answer: the log slowdown for 1..ways - 1 ways; NaN where it isn't known. */
+/** A question and its answer, which is the log slowdown for 1..ways - 1 ways, with NaN where it is unknown. */
 export interface Example {
   readonly known: readonly MeasuredCurve[];
   readonly inputSize: number;
@@ -29,18 +29,18 @@ export interface Example {
 }
 
 const FEWEST_WAYS = 8;
-/** A cache may be so many times as large as the measured one, where curves go on beyond it. */
+/** An example's cache may be up to this many times the measured one, if the curves extend that far. */
 const LARGEST = 2;
-/** Of the questions it is so often known how many pages the program gets at the size asked for. */
+/** The share of examples that include a run, and thus a footprint, at the requested size. */
 const RAN_SHARE = 0.6;
-/** The other questions have no footprints, as with huge pages or imported curves. */
+/** The share of examples with footprints. The others have none, as with huge pages or imported curves. */
 const FOOTPRINT_SHARE = 0.7;
-/** The other one-pass curves have no reuse distances, like the profiles of earlier releases. */
+/** The share of one-pass curves with reuse distances. The others have none, like the profiles of earlier releases. */
 const STALLS_SHARE = 0.7;
-/** A curve is taken for known between points that differ by no more, in log. */
+/** A curve counts as known between two points whose log times differ by at most this. */
 const TIGHT = 0.03;
 
-/** @returns as many examples as can be made, at most `count` */
+/** @returns up to `count` examples */
 export function makeExamples(families: readonly Family[], count: number, seed: number): Example[] {
   const random = randomFrom(seed);
   const usable = families.filter(({ curves }) => curves.length > 0);
@@ -52,7 +52,7 @@ export function makeExamples(families: readonly Family[], count: number, seed: n
   return examples;
 }
 
-/** Rows of all examples whose answer is known. */
+/** Builds the training matrices, with one row for each example and way count whose answer is known. */
 export function toLesson(examples: readonly Example[]): Lesson {
   const inputs: Float32Array[] = [];
   const targets: number[][] = [];
@@ -104,7 +104,7 @@ function makeExample(family: Family, random: () => number): Example | null {
   return { known: evidence, inputSize: asked.inputSize, geometry, truth };
 }
 
-/** A run that nobody profiled: it tells how long it took, in ways that nothing held, and its footprint. */
+/** Simulates an unprofiled run without enforced ways, which gives only a duration and a footprint. */
 export const ranAt = (
   { inputSize, wayBytes, pages }: Pick<MeasuredCurve, 'inputSize' | 'wayBytes' | 'pages'>,
   { ways }: CacheGeometry,
@@ -117,7 +117,7 @@ export const ranAt = (
   ...(pages !== undefined && { pages }),
 });
 
-/** Half of the questions are about the cache that was measured, a quarter each about smaller and larger ones. */
+/** Half of the examples use the measured cache, a quarter use a smaller one and a quarter a larger one. */
 function pickWays({ geometry, curves }: Family, random: () => number): number {
   const all = geometry.ways;
   if (random() < 0.5) return all;
@@ -127,7 +127,7 @@ function pickWays({ geometry, curves }: Family, random: () => number): number {
   return least + Math.floor(random() * (most - least + 1));
 }
 
-/** Null when too little of the curve was measured to tell what the full cache gives. */
+/** Returns null if the curve does not reach the full cache. */
 function truthOf(curve: MeasuredCurve, geometry: CacheGeometry): number[] | null {
   const known = KnownCurve.of(curve, geometry);
   if (known === null || (known.ways.at(-1) ?? 0) < geometry.ways) return null;
@@ -137,13 +137,13 @@ function truthOf(curve: MeasuredCurve, geometry: CacheGeometry): number[] | null
   });
 }
 
-/** The first so many ways of a larger cache are a cache. */
+/** Truncates a curve to a smaller cache. */
 function cut(curve: MeasuredCurve, { ways, wayBytes }: CacheGeometry): MeasuredCurve {
   const points = curve.points.filter((point) => point.ways * curve.wayBytes <= ways * wayBytes);
   return { ...curve, points };
 }
 
-/** Work that needs no cache added to each time, or taken away. */
+/** Scales the slowdowns by `amplitude`, as if cache-independent work were added or removed. */
 function amplify(curve: MeasuredCurve, geometry: CacheGeometry, amplitude: number): MeasuredCurve {
   const full = KnownCurve.of(curve, geometry)?.fullSeconds;
   if (amplitude === 1 || full === undefined) return curve;
@@ -154,10 +154,10 @@ function amplify(curve: MeasuredCurve, geometry: CacheGeometry, amplitude: numbe
   return { ...curve, points, stalls: curve.stalls?.map((seconds) => amplitude * seconds) };
 }
 
-/** All numbers of ways by one execution, those beyond the cache, too. */
+/** A one-pass benchmark reveals every way count, including those beyond the cache. */
 const ONE_PASS = 'one pass';
 
-/** One plan for all curves of a question: as a benchmark does, by one execution or up to some, or at random. */
+/** Draws one way of revealing points for all curves of an example: one pass, a budget of executions, or at random. */
 function revealer(random: () => number, noise: number) {
   const normal = normalFrom(random);
   const budget = pick([...Array<typeof ONE_PASS>(16).fill(ONE_PASS), 2, 3, 4, 5, 6, 99, 99, 0, 0, 0], random);
@@ -177,7 +177,7 @@ function revealer(random: () => number, noise: number) {
 
 type Points = MeasuredCurve['points'];
 
-/** The most ways, and some others. */
+/** Reveals the point with the most ways, and `extras` random others. */
 function atRandom({ points }: MeasuredCurve, extras: number, random: () => number): Points {
   const sorted = points.toSorted((left, right) => left.ways - right.ways);
   const last = sorted.at(-1);
@@ -197,7 +197,7 @@ function asBenchmarked(curve: MeasuredCurve, { ways }: CacheGeometry, budget: nu
   return shown.length > 0 ? shown : curve.points;
 }
 
-/** Fisher and Yates. */
+/** The Fisher-Yates shuffle. */
 function shuffle<T>(values: readonly T[], random: () => number): T[] {
   const result = [...values];
   for (let i = result.length - 1; i > 0; i--) {

@@ -1,8 +1,8 @@
 /**
- * What the network is told of a question: for each number of ways a row. A curve at another input size is shown shifted
- * along the bytes of cache as if the working set grew with the size to the power of 0, 1/2, 1, ...; the network learns
- * which one to believe, from how many bytes there are for a unit of input, from a second curve, and from footprints.
- * Only ratios of times count: seconds of a simulated cache are none of any machine. Pure.
+ * The network's input features, with one row per way count. A curve from another input size is shifted along the cache
+ * size axis as if the working set grew with the input size to the power of 0, 1/2, 1 and so on. The network learns
+ * which power applies from the bytes per unit of input, from a second curve, and from footprints. Only ratios of times
+ * are used, because simulated seconds match no real machine. Pure.
  */
 
 import type { CacheGeometry } from '../types.ts';
@@ -16,19 +16,19 @@ import { clamp, loudness } from './scales.ts';
 import type { ModelWeights } from './weights-file.ts';
 import type { Witnesses } from './witnesses.ts';
 
-/** Changes whenever the columns do, so that weights for others are refused. */
+/** Increase this whenever the columns change, so that incompatible weights are refused. */
 export const FEATURE_VERSION = 5;
 
 const POWERS = [0, 0.5, 1, 1.5, 2, 3];
 const LINE_POWERS = [0, 1, 2];
-/** Levels of time above that with the most cache, in log, whose bytes are told. */
+/** The log slowdowns, relative to the most cache, for which the network gets the necessary cache size. */
 const NEEDS = [0.02, 0.05, 0.2];
 const OUTLINE = 3 * NEEDS.length + 2;
 
-/** Columns that are the same in all rows: of the first curve, and of the second and both. */
+/** The numbers of columns that all rows share: for the first curve, and for the second curve and the pair. */
 const OF_QUESTION = 11 + OUTLINE + 1;
 const OF_PAIR = OUTLINE + POWERS.length + 5;
-/** Columns of a number of ways: by the first curve, and by the second and both. */
+/** The numbers of columns that depend on the way count: for the first curve, and for the second curve and the pair. */
 const OF_WAYS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
 const OF_WAYS_BY_PAIR = 3 * POWERS.length + DECIDING + 6;
 /** Version 3 added the columns of footprints at the end, and version 4 those of distances at both ends. */
@@ -66,10 +66,10 @@ export function upgraded(weights: ModelWeights): ModelWeights {
   };
 }
 
-/** A curve, seen from another size. */
+/** A curve as evidence for another input size. */
 interface View {
   readonly curve: KnownCurve;
-  /** Of the size asked for to that of the curve. */
+  /** The requested size divided by the curve's. */
   readonly ratio: number;
   readonly all: number;
   /** See `decidingPowers`. */
@@ -81,7 +81,7 @@ function viewOf(curve: KnownCurve, size: number, all: number): View {
   return { curve, ratio, all, deciding: decidingPowers(curve, ratio, all) };
 }
 
-/** A row for each of 1..ways - 1 ways; where there is no second curve, or no footprint, its columns are 0. */
+/** Returns one row for each of 1..ways - 1 ways. The columns of a missing second curve or footprint are 0. */
 export function featuresOf(
   { first, second, pages }: Witnesses,
   inputSize: number,
@@ -117,7 +117,10 @@ export function featuresOf(
 
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);
 
-/** Also what tells a number of elements from the side of a matrix: bytes for a unit of input, and for its square. */
+/**
+ * The shared columns of the first curve. The bytes per unit of input, and per its square, show whether the input size
+ * is an element count or the side of a matrix.
+ */
 function ofQuestion({ curve, ratio }: View, size: number, geometry: CacheGeometry): number[] {
   const { ways: all, wayBytes } = geometry;
   const steps = clamp(Math.log2(ratio), -8, 8);
@@ -142,7 +145,7 @@ function ofQuestion({ curve, ratio }: View, size: number, geometry: CacheGeometr
   ];
 }
 
-/** How many bytes the curve needs for each level, also for a unit of input and for its square, and how high it is. */
+/** The cache that the curve needs for each of `NEEDS` (also per unit of input and per its square), and its height. */
 function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): number[] {
   const units = Math.log2(curve.inputSize);
   const needs = NEEDS.flatMap((level) => {
@@ -153,7 +156,7 @@ function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): num
   return [...needs, loudness((curve.levels[0] ?? 0) - curve.end), loudness(curve.middleAt(all) - curve.end)];
 }
 
-/** A cliff has 0, a slope less. */
+/** 0 for a cliff, and negative for a gradual slope. */
 function steepness(curve: KnownCurve): number {
   const height = (curve.levels[0] ?? 0) - curve.end;
   return Math.log2(curve.waysFor(height / 2) / curve.waysFor(height / 20));
@@ -168,7 +171,7 @@ function sharpness({ ways, levels }: KnownCurve): number {
   return clamp(most / 2, 0, 3);
 }
 
-/** Two curves, and what follows if the working set goes on growing as it did between them. */
+/** Two curves, and the extrapolation that assumes that the working set keeps growing as it did between them. */
 interface Pair {
   readonly first: View;
   readonly second: View;
@@ -189,7 +192,7 @@ function ofPair({ first, second, growth }: Pair, geometry: CacheGeometry): numbe
   );
 }
 
-/** How badly the first curve, shifted to the size of the second, agrees with it. */
+/** For each power, the mean difference between the second curve and the first one shifted to its size. */
 function mismatches(first: KnownCurve, second: KnownCurve, all: number): number[] {
   const step = second.inputSize / first.inputSize;
   return POWERS.map((power) => {
@@ -235,14 +238,14 @@ function byWaysOfPair({ first, second, growth, law }: Pair): ByWays {
   };
 }
 
-/** Log slowdown at the size asked for if the working set grows with that power of the size. */
+/** The log slowdown at the requested size, if the working set grows with this power of the size. */
 function levelBy(power: number, { curve, ratio, all }: View): (ways: number) => number {
   const shift = ratio ** -power;
   const full = curve.middleAt(all * shift);
   return (ways) => curve.middleAt(ways * shift) - full;
 }
 
-/** What is read off the curve for each power, spread out. */
+/** For each power, reads values from the shifted curve and scales them for the network. */
 function shiftedBy(
   powers: readonly number[],
   { curve, ratio, all }: View,
@@ -261,7 +264,7 @@ function shiftedBy(
   };
 }
 
-/** To the nearest measured points, in shares of the cache. */
+/** The distances to the nearest measured points on both sides, as fractions of the cache. */
 function gaps({ ways: measured }: KnownCurve, ways: number, all: number): number[] {
   const right = measured.find((each) => each >= ways) ?? measured.at(-1) ?? ways;
   const left = measured.findLast((each) => each <= ways) ?? measured[0] ?? ways;

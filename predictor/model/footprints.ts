@@ -1,24 +1,24 @@
 /**
- * What it tells that a program got so many pages at the input size asked for, and so many at the size of a known curve:
- * by how much its working set grew. A run of any kind tells it, without a profiler. Pure.
+ * Network inputs from memory footprints. The pages that a program uses at the requested size and at a measured size
+ * show how much its working set grew. Any run provides a footprint, without a profiler. Pure.
  */
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { KnownCurve } from './known-curve.ts';
 import { clamp, loudness } from './scales.ts';
 
-/** As CPUs with partitions of cache have them. */
+/** The base page size of CPUs that support cache partitioning. */
 export const PAGE_BYTES = 4096;
-/** Columns for a number of ways. */
+/** The number of footprint columns per row. */
 export const OF_FOOTPRINTS = 10;
-/** A working set is not taken to shrink to less than this share of what the curve tells. */
+/** A working set is assumed never to shrink below this fraction of what the curve shows. */
 const LEAST_SHARE = 0.05;
 
-/** Beyond the sizes that ran, footprints are told up to so many times as large and small. */
+/** Footprints are extrapolated up to this factor beyond the sizes that have run. */
 const FURTHEST = 2;
 
 /**
- * Pages that the program gets at an input size: as it got, or on the line, in log, through the nearest sizes at which
- * it ran. Null: too little is known.
+ * The program's pages at an input size: the measured value, or else a log-log interpolation between the nearest sizes
+ * that have run. Returns null if there is too little data.
  */
 export function pagesAt(known: readonly MeasuredCurve[], size: number): number | null {
   const runs = new Map(
@@ -37,7 +37,7 @@ export function pagesAt(known: readonly MeasuredCurve[], size: number): number |
   return low * (high / low) ** (Math.log(size / from) / Math.log(to / from));
 }
 
-/** Null where the columns are 0: the footprints aren't known, or the curve is of this very size. */
+/** Returns null, which leaves the columns 0, if a footprint is unknown or the curve has the requested size. */
 export function byFootprints(
   { first, pages }: { readonly first: KnownCurve; readonly pages: number | null },
   size: number,
@@ -46,7 +46,7 @@ export function byFootprints(
   if (pages === null || first.pages === null || first.inputSize === size) return null;
   const [known, asked] = [Math.log2(first.pages * PAGE_BYTES), Math.log2(pages * PAGE_BYTES)];
   const cache = Math.log2(all * wayBytes);
-  // Without what is there at any size, as an interpreter is.
+  // The growth in ways. Taking the difference removes constant parts, such as an interpreter.
   const more = ((pages - first.pages) * PAGE_BYTES) / wayBytes;
   const needed = Math.max(LEAST_SHARE, 1 + more / first.waysFor(0.05));
   const shared = [
@@ -68,7 +68,7 @@ export function byFootprints(
 
 export const OWN_FOOTPRINT_COLUMNS = 5;
 
-/** A flat curve has a working set below one way or beyond the cache. Its own footprint tells which. */
+/** A flat curve has a working set below one way or beyond the cache. Its own footprint shows which. */
 export function byOwnFootprint(
   { pages, inputSize }: KnownCurve,
   size: number,
@@ -87,7 +87,7 @@ export function byOwnFootprint(
   ];
 }
 
-/** @param from how many ways of the known curve are worth so many at the size asked for */
+/** @param from maps a way count at the requested size to the equivalent way count of the measured curve */
 function levelBy(curve: KnownCurve, all: number, from: (ways: number) => number): (ways: number) => number {
   const full = curve.middleAt(from(all));
   return (ways) => loudness(curve.middleAt(from(ways)) - full);

@@ -1,24 +1,24 @@
 /**
- * How a working set grows with the input size: by which power of it, as two curves tell, and from which power on a number
- * of ways would be too few. Pure.
+ * Estimates how a working set grows with the input size: the power that fits two curves, and the power from which on a
+ * way count would be too small. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
 import { clamp, loudness } from './scales.ts';
 
-/** Powers of the input size that are tried. */
+/** Powers from 0 to this one are tried, in steps of 1/8. */
 const MOST_POWER = 3;
 const TRIED = Array.from({ length: 8 * MOST_POWER + 1 }, (_, i) => i / 8);
-/** In place of a power where none of them would do. */
+/** The value for a way count at which none of the tried powers is decisive. */
 const NO_POWER = MOST_POWER + 0.5;
 
-/** Slowdowns, in log, from which on ways are too few. */
+/** The log slowdowns above which a way count is considered too small. */
 const TOO_SLOW: readonly number[] = [0.02, 0.05, 0.15];
 export const DECIDING = TOO_SLOW.length;
 
 /**
- * For 1..all - 1 ways, and each of `TOO_SLOW`, the least power that decides: a larger input is too slow from it on, a
- * smaller one fast enough.
- * @param ratio of the size asked for to that of the curve
+ * For 1..all - 1 ways and each of `TOO_SLOW`, the least power at which a larger input becomes too slow, or a smaller
+ * input becomes fast enough.
+ * @param ratio the requested size divided by the curve's
  */
 export function decidingPowers(curve: KnownCurve, ratio: number, all: number): number[][] {
   const isLarger = ratio >= 1;
@@ -39,19 +39,19 @@ export function decidingPowers(curve: KnownCurve, ratio: number, all: number): n
 
 export interface Growth {
   readonly power: number;
-  /** What is left of the difference between the curves. */
+  /** The difference between the curves that remains after the best shift. */
   readonly mismatch: number;
-  /** From the least to the highest power that does nearly as well. */
+  /** The width of the range of powers that fit nearly as well. */
   readonly width: number;
 }
 
-/** Curves are compared up to so many caches, in steps of this factor. */
+/** Curves are compared up to this multiple of the cache size, in geometric steps. */
 const COMPARED_CACHES = 4;
 const COMPARED_STEP = 1.3;
-/** Two mismatches that differ by less are as good as equal. */
+/** Two mismatches that differ by less than this count as equal. */
 const NEARLY = 0.05;
 
-/** The power by which the first curve is best shifted to the second. */
+/** Finds the power that best shifts the first curve onto the second. */
 export function growthBetween(first: KnownCurve, second: KnownCurve, all: number): Growth {
   const step = second.inputSize / first.inputSize;
   const compared: { ways: number; level: number }[] = [];
@@ -70,16 +70,16 @@ export function growthBetween(first: KnownCurve, second: KnownCurve, all: number
   return { power, mismatch, width: (near.at(-1) ?? power) - (near[0] ?? power) };
 }
 
-/** Levels of time above that with the most cache, in log; each has a power of its own. */
+/** Log slowdowns relative to the most cache. A separate power is fitted for each. */
 const LEVELS = [1.003, 1.01, 1.02, 1.03, 1.05, 1.08, 1.15, 1.25, 1.5, 2, 3, 5, 8].map(Math.log);
 
 /**
- * Level by ways at another size where the bytes that each level takes follow a power of the size: part of a working set
- * may stay as it is while another grows.
+ * The log slowdown by way count at another size, assuming that the cache needed for each level follows its own power
+ * of the size. One part of a working set may stay constant while another grows.
  */
 export function levelByLaw(first: KnownCurve, second: KnownCurve, size: number): (ways: number) => number {
   const step = Math.log(second.inputSize / first.inputSize);
-  // From the second curve on where the size lies beyond it.
+  // Extrapolate from the second curve if the size lies beyond it.
   const from = Math.log(size / first.inputSize) / step > 1 ? second : first;
   const needed = LEVELS.map((level) => {
     const growth = Math.log(second.waysFor(level) / first.waysFor(level)) / step;

@@ -1,4 +1,4 @@
-/** How good weights are on questions whose answers are known. */
+/** Scores a model's weights on examples with known answers. */
 
 import type { ModelScore } from '../../protocols/schema/model.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN } from '../choose-ways.ts';
@@ -6,7 +6,7 @@ import type { Example } from './examples.ts';
 import { ModelPredictor } from './model-predictor.ts';
 import type { ModelWeights } from './weights-file.ts';
 
-/** A single miss must not decide all. */
+/** Probabilities are clamped, so that one confident mistake cannot dominate the loss. */
 const LEAST_PROBABILITY = 1e-3;
 
 export function scoreOf(weights: ModelWeights, questions: readonly Example[]): ModelScore {
@@ -30,7 +30,7 @@ export function scoreOf(weights: ModelWeights, questions: readonly Example[]): M
       rows += 1;
     }
     const levels = [...truth, 0];
-    // Only where the answer is known on both sides of the allowance can a choice be judged.
+    // A choice can be scored only if the true slowdown is known at every way count.
     if (levels.some(Number.isNaN)) continue;
     const allowed = Math.log(DEFAULT_MAX_SLOWDOWN);
     const { ways } = chooseWays(prediction);

@@ -1,49 +1,43 @@
-/** One measured curve, in ways of the cache that is asked about. Pure. */
+/** One measured curve, converted to the ways of the target cache. Pure. */
 import { mean } from '../../protocols/schema/statistics.ts';
 import { type CacheGeometry, isSimulated, type MeasuredCurve, seesCache } from '../types.ts';
 
-/**
- * What is said of a number of ways, in log slowdown: on the straight line between measured points, and by the nearest
- * on either side.
- */
+/** The log slowdown at one way count. `middle` interpolates linearly, and the neighbouring points give its bounds. */
 export interface Level {
   readonly middle: number;
-  /** Of the nearest measured point with at least so many ways: with fewer it is no faster. */
+  /** The lower bound, from the nearest measured point with at least as many ways. */
   readonly low: number;
-  /** Of the nearest measured point with at most so many ways. */
+  /** The upper bound, from the nearest measured point with at most as many ways. */
   readonly high: number;
-  /**
-   * The straight line through the two nearest points with fewer ways, and through those with more; within `low` and
-   * `high`.
-   */
+  /** Linear extrapolations from the two nearest points on each side, clamped to `low` and `high`. */
   readonly fromLeft: number;
   readonly fromRight: number;
 }
 
-/** Nobody measured fewer ways: the slowdown there may be so many times as much, in log. */
+/** Below the fewest measured ways, the log slowdown may be this much higher. */
 const UNMEASURED = 1;
 
-/** What needs fewer than the fewest measured ways is taken to need this share of them. */
+/** A need below the fewest measured ways is assumed to be this fraction of them. */
 const UNSEEN_SHARE = 0.7;
 
 export class KnownCurve {
   /** At least 1. */
   readonly inputSize: number;
-  /** Seconds with all ways; with the most that were measured where that is fewer. */
+  /** The time with all ways, or with the most measured ways if the curve ends earlier. */
   readonly fullSeconds: number;
-  /** Rising; of ways of the cache asked about, so that they may be fractions. */
+  /** Ascending. They are ways of the target cache, so they may be fractional. */
   readonly ways: readonly number[];
-  /** So many of them is one way of the cache that it was measured on. */
+  /** The size of one way of the measured cache, in ways of the target cache. */
   readonly wayShare: number;
-  /** Log slowdown at `ways`; never rises. */
+  /** The log slowdown at each of `ways`. It is non-increasing. */
   readonly levels: readonly number[];
-  /** Of `levels`, with the most ways; below 0 where those are more than the cache has. */
+  /** The last of `levels`. It is negative if the curve keeps falling beyond the cache's way count. */
   readonly end: number;
   /** Whether its times depend on the ways at all. */
   readonly seesCache: boolean;
   readonly isSimulated: boolean;
   readonly weight: number;
-  /** Null: nobody counted. */
+  /** The program's memory pages. Null if they were not measured. */
   readonly pages: number | null;
   readonly stalls: Float64Array | null;
   readonly #times: readonly number[];
@@ -68,7 +62,7 @@ export class KnownCurve {
     this.end = this.levels.at(-1) ?? 0;
   }
 
-  /** Null when nothing in it can be used. Times that don't depend on the ways are one point at all of them. */
+  /** Returns null if the curve has no usable point. Cache-independent times become one point at all ways. */
   static of(curve: MeasuredCurve, geometry: CacheGeometry): KnownCurve | null {
     if (!isPositive(curve.wayBytes) || !(curve.inputSize >= 0 && curve.inputSize <= Number.MAX_SAFE_INTEGER))
       return null;
@@ -85,7 +79,7 @@ export class KnownCurve {
     return new KnownCurve(curve, points, geometry);
   }
 
-  /** @param ways positive; any number */
+  /** @param ways any positive number */
   at(ways: number): Level {
     const { levels } = this;
     const last = levels.length - 1;
@@ -109,7 +103,7 @@ export class KnownCurve {
     };
   }
 
-  /** `middle` alone: asked for hundreds of times a question. */
+  /** A faster `at(ways).middle`, because it is called hundreds of times per prediction. */
   middleAt(ways: number): number {
     const right = this.#firstWith(ways);
     const to = this.levels[right];
@@ -120,20 +114,20 @@ export class KnownCurve {
     return from + ((ways - start) / ((this.ways[right] ?? 0) - start)) * (to - from);
   }
 
-  /** Ways from which on the time is within `level`, in log, of that with the most ways. */
+  /** The ways from which on the log time is within `level` of that with the most ways. */
   waysFor(level: number): number {
     const { levels, end } = this;
     let right = 0;
     while ((levels[right] ?? end) - end > level) right += 1;
     const to = this.ways[right] ?? 1;
     const above = levels[right - 1];
-    // Fewer were not measured.
+    // Even the fewest measured ways are enough.
     if (above === undefined) return UNSEEN_SHARE * to;
     const from = this.ways[right - 1] ?? to;
     return from * (to / from) ** ((above - end - level) / (above - (levels[right] ?? end)));
   }
 
-  /** Index of the fewest measured ways that are at least so many; the count of all when there are none. */
+  /** The index of the first point with at least `ways` ways, or the number of points if there is none. */
   #firstWith(ways: number): number {
     let low = 0;
     let high = this.ways.length;
@@ -145,7 +139,7 @@ export class KnownCurve {
     return low;
   }
 
-  /** On the line of times through two measured points, `near` being the nearer. */
+  /** Extrapolates the time linearly through two measured points, and clamps its logarithm. */
   #along(near: number, far: number, ways: number, low: number, high: number): number {
     const time = this.#times[near];
     const farTime = this.#times[far];
@@ -170,10 +164,10 @@ const flat = (level: number): Level => ({
   fromRight: level,
 });
 
-/** And neither so small nor so large that quotients of two of them would lose their meaning. */
+/** Also excludes values so small or large that their quotients would be meaningless. */
 const isPositive = (value: number): boolean => value >= 1e-12 && value <= 1e18;
 
-/** The nearest sequence that never rises (pool adjacent violators: Ayer et al., 1955). */
+/** The closest non-increasing sequence (pool adjacent violators: Ayer et al., 1955). */
 function fallingFit(values: readonly number[]): number[] {
   const pools: { sum: number; count: number }[] = [];
   for (const value of values) {
@@ -188,7 +182,7 @@ function fallingFit(values: readonly number[]): number[] {
   return pools.flatMap(({ sum, count }) => new Array<number>(count).fill(sum / count));
 }
 
-/** Outside of the points the nearest one. */
+/** Interpolates linearly, and is constant beyond the outermost points. */
 function interpolate(xs: readonly number[], ys: readonly number[], x: number): number {
   const right = xs.findIndex((each) => each >= x);
   if (right < 0) return ys.at(-1) ?? 0;

@@ -1,4 +1,4 @@
-/** Answers questions by the network: evidence in, a believed curve out. */
+/** Predicts a task's curve from its evidence, with the neural network. */
 
 import { probabilityAbove } from '../slowdown-tail.ts';
 import {
@@ -14,7 +14,7 @@ import { PlainNetworks } from './plain-network.ts';
 import type { ModelWeights } from './weights-file.ts';
 import { chooseWitnesses, type Witnesses } from './witnesses.ts';
 
-/** A task that was never benchmarked is placed all the same when so few of the ways surely do. */
+/** A task without a benchmark still gets a prediction if this share of the ways is very likely to be enough. */
 const SURE_SHARE = 0.5;
 const SURE = 0.95;
 const ALLOWED = 1.05;
@@ -38,7 +38,7 @@ export class ModelPredictor {
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
     if (!Number.isInteger(geometry.ways) || geometry.ways < 1 || !(geometry.wayBytes > 0))
       return NOTHING_KNOWN;
-    // Times in ways that nothing held say how long it takes, and little of what it does with cache.
+    // Runs without enforced ways give a duration, but almost no information about the cache.
     if (!known.some((curve) => isBenchmark(curve) || seesCache(curve))) return NOTHING_KNOWN;
     const witnesses = chooseWitnesses(known, inputSize, geometry);
     if (witnesses === null) return NOTHING_KNOWN;
@@ -61,7 +61,7 @@ export class ModelPredictor {
 
 const isBenchmark = ({ origin = 'benchmark' }: MeasuredCurve): boolean => origin === 'benchmark';
 
-/** Only a benchmark makes a task known; runs alone do when the model is sure what they mean. */
+/** Without a benchmark, the mode is `ASSISTED` only if the runs make the model confident, and otherwise `INOP`. */
 function modeOf(
   known: readonly MeasuredCurve[],
   inputSize: number,
@@ -77,8 +77,8 @@ function modeOf(
 }
 
 /**
- * Along the power of the size by which the time grew between the two curves; linear where there is one. Shown; decides
- * nothing.
+ * Extrapolates the time with the power that fits the two curves, or linearly from one curve. The result is only
+ * displayed, and affects no decision.
  */
 function fullSeconds({ first, second }: Witnesses, inputSize: number): number {
   const steps = Math.log(Math.max(1, inputSize) / first.inputSize);

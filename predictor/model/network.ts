@@ -1,6 +1,6 @@
 /**
- * The network in TensorFlow.js: dense layers with max(0, x) between them, whose outputs are log odds. An input is one
- * number of ways of one question, an output one threshold of the slowdown.
+ * Trains the network with TensorFlow.js. It has dense layers with ReLU between them. An input row is one way count of
+ * one question, and each output is the log odds of exceeding one slowdown threshold.
  */
 import { setImmediate } from 'node:timers/promises';
 import type * as core from '@tensorflow/tfjs-core';
@@ -9,12 +9,12 @@ import type { DenseLayer, Network } from './weights-file.ts';
 
 type Tf = typeof core;
 
-/** Rows of equal length, one after the other. */
+/** A matrix in row-major order. */
 export interface Matrix {
   readonly rows: number;
   readonly columns: number;
   readonly values: Float32Array;
-  /** So many columns, the first ones, are the same in all rows. @default 0 */
+  /** The number of leading columns that are the same in all rows. @default 0 */
   readonly shared?: number;
 }
 
@@ -32,24 +32,23 @@ export function randomNetwork(sizes: readonly number[], random: () => number): N
 export interface FitOptions {
   readonly steps: number;
   readonly batchSize: number;
-  /** The highest; it rises over the first tenth of the steps and falls to nothing over the rest. */
+  /** The peak learning rate. The rate rises over the first tenth of the steps, and then falls to zero. */
   readonly learningRate: number;
-  /** Share of each weight that is taken off in a step at the highest rate. */
+  /** The fraction by which each weight shrinks in one step at the peak rate. */
   readonly weightDecay: number;
 }
 
-/** What to learn: inputs that are scaled already, and for each row which thresholds its slowdown exceeds (0 or 1). */
+/** Training data: normalized inputs, and for each row whether its slowdown exceeds each threshold (0 or 1). */
 export interface Lesson {
   readonly inputs: Matrix;
   readonly targets: Matrix;
 }
 
 /**
- * Trains a network by Adam on the cross entropy of all thresholds. The gradients are written out, since they are those
- * of a chain of dense layers: TensorFlow's core knows none by itself, and the package that brings them is many times as
- * large.
- * @param lessonAt what the batch of a step is drawn from
- * @throws the reason of the signal once that is aborted
+ * Trains a network with Adam on the cross entropy of all thresholds. The gradients are written by hand: they are
+ * simple for dense layers, TensorFlow's core has none built in, and the package that adds them is many times larger.
+ * @param lessonAt returns the data from which a step's batch is drawn
+ * @throws the signal's reason after an abort
  */
 export async function fitNetwork(
   start: Network,
@@ -64,7 +63,7 @@ export async function fitNetwork(
   }));
   const optimizer = tf.train.adam(options.learningRate);
   for (let step = 0; step < options.steps && !signal?.aborted; step++) {
-    // Nobody could abort it while it holds the thread.
+    // Yield to the event loop, or the signal could never be aborted.
     if (signal) await setImmediate();
     const batch = drawBatch(lessonAt(step), options.batchSize, random);
     const rate = options.learningRate * schedule(step / options.steps);
@@ -109,7 +108,7 @@ function gradientsOf(layers: readonly Variables[], batch: Lesson, tf: Tf): Named
     signals.push(depth < layers.length - 1 ? tf.relu(sum) : tf.sigmoid(sum));
   }
   const targets = tf.tensor2d(batch.targets.values, [rows, batch.targets.columns]);
-  // Of the cross entropy by the log odds: what was predicted less what is true.
+  // The gradient of the cross entropy with respect to the log odds is the prediction minus the target.
   let slope: core.Tensor2D = tf.div(
     tf.sub(signals.at(-1) as core.Tensor2D, targets),
     rows * batch.targets.columns,
@@ -118,10 +117,10 @@ function gradientsOf(layers: readonly Variables[], batch: Lesson, tf: Tf): Named
   for (let depth = layers.length - 1; depth >= 0; depth--) {
     const { weights, bias } = layers[depth] as Variables;
     const signal = signals[depth] as core.Tensor2D;
-    // Transposed first: WebAssembly has a fast product for matrices as they lie only, and a slow one for all others.
+    // Transpose explicitly, because the WebAssembly backend has a fast product only for untransposed operands.
     gradients.push({ name: weights.name, tensor: tf.matMul(tf.transpose(signal), slope) });
     gradients.push({ name: bias.name, tensor: tf.sum(slope, 0) });
-    // The slope of max(0, x) is 1 where the signal came through.
+    // The derivative of ReLU is 1 where its output was positive.
     if (depth > 0) slope = tf.mul(tf.matMul(slope, tf.transpose(weights)), tf.step(signal));
   }
   return gradients;
@@ -144,7 +143,7 @@ function drawBatch({ inputs, targets }: Lesson, size: number, random: () => numb
   };
 }
 
-/** One cycle (Smith, 2018): up for a tenth, then down along a cosine. */
+/** The one-cycle schedule (Smith, 2018): a linear rise for a tenth of the steps, then a cosine decay. */
 function schedule(progress: number): number {
   const WARM_UP = 0.1;
   if (progress < WARM_UP) return 0.05 + (0.95 * progress) / WARM_UP;

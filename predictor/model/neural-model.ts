@@ -1,6 +1,6 @@
 /**
- * The model as the daemon sees it. A prediction is computed here and at once, in less than a millisecond: less than the way
- * to another thread and back (docs/decisions/0007). A training has a thread of its own.
+ * The daemon's model. A prediction is computed synchronously in under a millisecond, which is less than a round trip
+ * to another thread (docs/decisions/0007). Training runs in its own thread.
  */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -25,10 +25,10 @@ import { decodeWeights } from './weights-file.ts';
 const DESCRIPTION =
   'a neural network over measured points, in bytes of cache, with a 90 % prediction interval';
 
-/** V8 compiles what has run some times: until then a prediction takes up to 20 ms. The pause is for its compiler. */
+/** Until V8 has compiled the code, a prediction takes up to 20 ms. The pause gives its compiler time. */
 const WARM_UP = { predictions: 16, pauseMs: 10 } as const;
 
-/** Weights in use. */
+/** A decoded model version. */
 interface Loaded {
   readonly version: number;
   readonly weights: Uint8Array;
@@ -43,7 +43,7 @@ export class NeuralModel implements ModelHost {
   #isWarm = false;
   #training: Promise<unknown> | null = null;
 
-  /** @throws when the weights that the program ships with are missing or damaged */
+  /** @throws if the bundled weights are missing or damaged */
   static async open(): Promise<NeuralModel> {
     const loaded = decode(SHIPPED_VERSION, await shippedWeights());
     if (!loaded.ok) throw new Error(`the shipped weights are damaged: ${loaded.error}`);

@@ -1,11 +1,11 @@
 /**
- * The network as loops over typed arrays: as close to TensorFlow as floats are, and faster than any of its back ends
- * for the few rows of one question, since nothing is copied to another heap or thread.
+ * Inference as loops over typed arrays. It matches TensorFlow within float tolerance, and is faster than any of its
+ * backends for the few rows of one prediction, because nothing is copied to another heap or thread.
  */
 import type { Matrix } from './network.ts';
 import type { DenseLayer, ModelWeights } from './weights-file.ts';
 
-/** Outputs that are summed up side by side, in registers. */
+/** The number of outputs that are accumulated together, in registers. */
 const LANES = 4;
 
 export class PlainNetworks {
@@ -14,7 +14,9 @@ export class PlainNetworks {
   readonly #ensemble: readonly (readonly DenseLayer[])[];
   readonly #outputs: number;
   readonly #widest: number;
-  /** Signals of two layers in turn, kept from question to question: a prediction makes no garbage of them. */
+  /**
+   * Two activation buffers that the layers use alternately. They are reused, so that predictions create less garbage.
+   */
   #signals: [Float32Array, Float32Array] = [new Float32Array(), new Float32Array()];
   #inputs = new Float32Array();
 
@@ -26,7 +28,7 @@ export class PlainNetworks {
     this.#widest = Math.max(...this.#ensemble.flat().map(({ outputs }) => outputs));
   }
 
-  /** Probabilities by rows of the input: means over the ensemble. */
+  /** Returns the probabilities for each input row, averaged over the ensemble. */
   probabilities({ rows, columns, values, shared = 0 }: Matrix): Float32Array {
     this.#makeRoom(rows, columns);
     const inputs = this.#inputs;
@@ -63,8 +65,8 @@ export class PlainNetworks {
 }
 
 /**
- * With the weights of one output side by side, and outputs that are always 0 up to a multiple of `LANES`; inputs grow
- * with the outputs of the layer before.
+ * Transposes a layer so that each output's weights are contiguous, and pads its outputs with zeros to a multiple of
+ * `LANES`. Its inputs are padded to match the previous layer.
  */
 function laidOut({ inputs, outputs, weights, bias }: DenseLayer, depth: number): DenseLayer {
   const width = depth === 0 ? inputs : padded(inputs);
@@ -81,7 +83,7 @@ function laidOut({ inputs, outputs, weights, bias }: DenseLayer, depth: number):
 
 const padded = (count: number): number => Math.ceil(count / LANES) * LANES;
 
-/** What all rows have in common is summed up once, into the bias. */
+/** Folds the columns that all rows share into the bias, so that they are summed only once. */
 function withShared(layer: DenseLayer, { values, shared = 0 }: Matrix): DenseLayer {
   if (shared === 0) return layer;
   const bias = layer.bias.map((offset, output) => {
@@ -93,7 +95,10 @@ function withShared(layer: DenseLayer, { values, shared = 0 }: Matrix): DenseLay
   return { ...layer, bias };
 }
 
-/** One layer on all rows, whose shared columns are in the bias; four outputs at once is more than twice as fast as one (`npm run bench:model`). */
+/**
+ * Applies one layer to all rows, whose shared columns are already in the bias. Computing four outputs at once is more
+ * than twice as fast as one at a time (`npm run bench:model`).
+ */
 function apply(
   { inputs, outputs, weights, bias }: DenseLayer,
   { rows, values, shared = 0 }: Matrix,

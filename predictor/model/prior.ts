@@ -1,8 +1,8 @@
 /**
- * Functions that nobody wrote: histograms of reuse distances, drawn by chance from what programs are known to do, at
- * several input sizes. A hundred measured functions are learned by heart; of these there are as many as are wanted, on
- * caches of any size (prior-fitted networks: Müller et al., ICLR 2022). Distances that grow with a power of the input
- * size, each part by its own, are those of Ding and Zhong, PLDI 2003. Pure.
+ * Generates synthetic functions: random reuse distance histograms that resemble those of real programs, at several
+ * input sizes. The network would memorize a hundred measured functions, but it can have any number of these, on caches
+ * of any size (prior-fitted networks: Müller et al., ICLR 2022). Each part's distances grow with their own power of
+ * the input size (Ding and Zhong, PLDI 2003). Pure.
  */
 import { BIN_BYTES, BINS_PER_DOUBLING, binOf, weighted } from '../hierarchy/miss-odds.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
@@ -15,35 +15,35 @@ const KIB = 1024;
 const SMALLEST_WAY_BYTES = 128 * KIB;
 const SIZES = 6;
 
-/** Memory that is used again and again. */
+/** A region of memory that is accessed repeatedly. */
 interface Part {
   readonly fixedBytes: number;
-  /** These come on top where the data of the function fill the cache, and grow as they do to the power of `growth`. */
+  /** The additional bytes when the function's data fills the cache. They scale with the data to the power `growth`. */
   readonly bytes: number;
   readonly growth: number;
-  /** The share of accesses within x times its bytes is x to this power: 1 at random, less where some are popular. */
+  /** The share of accesses within x times its size is x to this power: 1 if uniform, and less if skewed. */
   readonly shape: number;
-  /** Time that is lost if all its accesses miss, relative to the work that needs no cache. */
+  /** The time lost if all its accesses miss, relative to the cache-independent work. */
   readonly cost: number;
   /** The cost grows with the data to this power. */
   readonly drift: number;
 }
 
-/** A shape by which all accesses have the same distance. */
+/** A shape at which nearly all accesses have the same distance, as in a repeated scan. */
 const SWEEP = 60;
 
 interface Program {
-  /** Its data are `unitBytes` times the input size to this power. */
+  /** The size of its data is `unitBytes` times the input size to this power. */
   readonly power: number;
   readonly unitBytes: number;
   readonly parts: readonly Part[];
-  /** An interpreter that starts; `work` is relative to that of the function where its data fill the cache. */
+  /** An interpreter's start-up. `work` is relative to the function's work when its data fills the cache. */
   readonly start: { readonly work: number; readonly part: Part };
   /** The work of the function grows with its data to this power. */
   readonly effort: number;
   /** Bytes that it touches for each byte of its data. */
   readonly touched: number;
-  /** By how much, in log, one size differs from what the laws say: tables double, garbage is collected. */
+  /** The log noise of each size around the power laws, which models table resizing and garbage collection. */
   readonly unrest: number;
 }
 
@@ -64,7 +64,10 @@ export function syntheticFamilies(count: number, seed: number): Family[] {
   });
 }
 
-/** Around the cache, where there is something to choose; but nobody makes inputs larger because a cache is large. */
+/**
+ * Draws sizes around the cache's capacity, where the choice matters. Some are smaller, because users do not enlarge
+ * their inputs for a large cache.
+ */
 function drawSizes(
   { unitBytes, power }: Program,
   { ways, wayBytes }: CacheGeometry,
@@ -81,7 +84,7 @@ function drawSizes(
 
 function drawProgram(cache: number, random: () => number): Program {
   const isInterpreted = random() < 0.4;
-  // A number of elements, or the side of a square or of a cube.
+  // The input size is an element count, or the side of a square or of a cube.
   const kind = random();
   const power = kind < 0.75 ? 1 : kind < 0.98 ? 2 : 3;
   const shape = (): number =>
@@ -133,7 +136,7 @@ function drawProgram(cache: number, random: () => number): Program {
   };
 }
 
-/** @returns for each of `BIN_BYTES` what it costs if its accesses miss, relative to the work that needs no cache */
+/** @returns for each of `BIN_BYTES`, the cost if its accesses miss, relative to the cache-independent work */
 function execute(
   { power, unitBytes, parts, start, effort, touched, unrest }: Program,
   inputSize: number,
@@ -161,6 +164,6 @@ function execute(
   return { costs, pages: Math.ceil(about(bytes) / PAGE_BYTES) };
 }
 
-/** Each order of magnitude is as likely as another. */
+/** Draws from a log-uniform distribution. */
 const between = (least: number, most: number, random: () => number): number =>
   least * (most / least) ** random();

@@ -1,6 +1,8 @@
-/** How numbers are spread out before the network sees them. Pure. */
+/** Scales values for the network's inputs. Pure. */
 
-/** Of a level in log: small slowdowns decide, so they are spread out: 5 % is ln 2. */
+/**
+ * Compresses a log slowdown so that small slowdowns, which decide the choice, stay distinct: 5 % maps to about ln 2.
+ */
 export const loudness = (level: number): number => Math.log1p(Math.max(0, level) / 0.05);
 
 export const clamp = (value: number, low: number, high: number): number =>

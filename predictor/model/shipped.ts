@@ -1,17 +1,14 @@
-/**
- * What the program ships with: trained weights, and the curves that they were trained on, which later trainings go on
- * from.
- */
+/** The bundled model: its weights, and the training curves that a cluster's later trainings reuse. */
 import { readFile } from 'node:fs/promises';
 import { parseCurves } from '../dataset/csv.ts';
 import type { CurveSet } from '../dataset/types.ts';
 import type { Family } from './examples.ts';
 import { decodeWeights, type ModelWeights } from './weights-file.ts';
 
-/** Run from source the files lie in `predictor/data`; a bundle has them beside it. */
+/** The files are in `predictor/data` in the source tree, and beside the bundle in a build. */
 const FOLDER = new URL(import.meta.url.endsWith('.ts') ? '../data/' : './data/', import.meta.url);
 export const WEIGHTS_FILE = new URL('model.weights', FOLDER);
-/** What synthetic functions alone have taught. It lies with the sources only: no node needs it. */
+/** The weights after training on synthetic functions alone. Nodes do not need them, so builds omit this file. */
 export const PRIOR_FILE = new URL('prior.weights', FOLDER);
 const CURVES = ['curves'];
 
@@ -19,14 +16,14 @@ export async function shippedWeights(): Promise<Uint8Array> {
   return readFile(WEIGHTS_FILE);
 }
 
-/** @throws when the file is missing or damaged */
+/** @throws if the file is missing or damaged */
 export async function readWeights(file: URL): Promise<ModelWeights> {
   const decoded = decodeWeights(await readFile(file));
   if (!decoded.ok) throw new Error(`${file.pathname}: ${decoded.error}`);
   return decoded.value;
 }
 
-/** @throws when the files are missing or damaged */
+/** @throws if the files are missing or damaged */
 export async function shippedFamilies(): Promise<Family[]> {
   const sets = await Promise.all(CURVES.map(readCurves));
   return sets.flatMap(toFamilies);

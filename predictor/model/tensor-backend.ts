@@ -1,6 +1,6 @@
 /**
- * TensorFlow.js on the fastest back end that this machine has: `tfjs-node` where its native library could be installed,
- * else WebAssembly, else plain JavaScript. All three compute the same within float tolerance.
+ * Opens TensorFlow.js with the fastest available backend: `tfjs-node` if its native library is installed, then
+ * WebAssembly, then plain JavaScript. All three give the same results within float tolerance.
  */
 import { createRequire } from 'node:module';
 import { dirname, sep } from 'node:path';
@@ -15,12 +15,12 @@ export interface TensorBackend {
   readonly tf: typeof core;
 }
 
-/** Kept in a variable: whether the package is there is known only at run time. */
+/** The name is in a variable, because whether the package is installed is known only at run time. */
 const NATIVE_PACKAGE: string = '@tensorflow/tfjs-node';
 
 /**
- * @param only tried alone, for comparisons
- * @throws when none of them can be had
+ * @param only restricts the choice to one backend, for comparisons
+ * @throws if no backend works
  */
 export async function openBackend(only?: BackendName): Promise<TensorBackend> {
   const failures: string[] = [];
@@ -41,17 +41,17 @@ async function open(name: BackendName): Promise<typeof core> {
     const util = load('node:util');
     util.isNullOrUndefined ??= (value: unknown): boolean => value === null || value === undefined;
     util.isArray = Array.isArray;
-    // CommonJS, so that it and what it brings share one core.
+    // Load it as CommonJS, so that it and its dependencies share one instance of the core.
     const tf: typeof core = load(NATIVE_PACKAGE);
     await use(tf, 'tensorflow');
     return tf;
   }
   const tf = await import('@tensorflow/tfjs-core');
-  tf.env().set('IS_TEST', true); // or the core advertises tfjs-node on standard error at each start
+  tf.env().set('IS_TEST', true); // otherwise the core advertises tfjs-node on standard error
   if (name === 'wasm') {
     const wasm = await import('@tensorflow/tfjs-backend-wasm');
     wasm.setWasmPaths(wasmFolder());
-    // One thread: sums in one order, so that a seed gives the same weights; and the other CPUs are for functions.
+    // One thread sums in a fixed order, so that a seed gives the same weights, and leaves the other CPUs to functions.
     wasm.setThreadsCount(1);
   } else {
     await import('@tensorflow/tfjs-backend-cpu');
@@ -60,7 +60,7 @@ async function open(name: BackendName): Promise<typeof core> {
   return tf;
 }
 
-/** The bundle has it beside itself, and no packages. */
+/** A build has no packages, so the WebAssembly files are beside the bundle. */
 function wasmFolder(): string {
   if (!import.meta.url.endsWith('.ts')) return fileURLToPath(new URL('./tensorflow/', import.meta.url));
   return dirname(createRequire(import.meta.url).resolve('@tensorflow/tfjs-backend-wasm')) + sep;

@@ -1,8 +1,8 @@
 /**
- * `npm run predictor:train`: trains the weights that the program ships with on `predictor/data`, and writes them there.
+ * `npm run predictor:train`: trains the bundled weights on the data in `predictor/data`, and writes them there.
  * `--prior` first adapts initial.weights to the current features and synthetic functions, which gives prior.weights.
- * `--from-scratch` replaces initial.weights as well.
- * The same data give the same file, to the byte, on the same back end and kind of processor.
+ * `--from-scratch` replaces initial.weights as well. The same data gives an identical file on the same backend and
+ * kind of processor.
  */
 
 import { createHash } from 'node:crypto';

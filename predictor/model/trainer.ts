@@ -1,6 +1,6 @@
 /**
- * Trains the network, in three stages: from nothing on synthetic functions, which takes long and is done once; from there
- * on measured ones; and further on what a cluster has measured. Each stage repeats what those before have learned.
+ * Trains the network in three stages: from scratch on synthetic functions, which is slow and is done once; then on the
+ * measured data set; and finally on a cluster's own measurements. Each stage replays data from the earlier ones.
  */
 import { projected } from '../hierarchy/simulation.ts';
 import { hash, randomFrom } from '../random.ts';
@@ -15,15 +15,15 @@ import { THRESHOLDS } from './thresholds.ts';
 import { encodeWeights, type ModelWeights } from './weights-file.ts';
 
 export interface PriorOptions {
-  /** So many times new functions are drawn, so that none is learned by heart. */
+  /** The number of times that new functions are drawn, so that the network memorizes none. */
   readonly lessons: number;
-  /** Of each lesson. */
+  /** The number of examples per draw. */
   readonly questions: number;
   readonly fit: FitOptions;
 }
 
 export interface TrainOptions {
-  /** About measured functions; as many again are about synthetic ones. */
+  /** The number of examples from measured functions. As many synthetic examples are added. */
   readonly questions: number;
   readonly fit: FitOptions;
 }
@@ -53,19 +53,23 @@ const MEASURED: TrainOptions = {
   questions: 16_000,
   fit: { steps: 2000, batchSize: 512, learningRate: 7e-4, weightDecay: 1e-4 },
 };
-/** A training that goes on: shorter and gentler, and mostly on what is known already, so that nothing is forgotten. */
+/**
+ * A cluster's fine-tuning is shorter, has a lower rate and mostly replays known data, so that nothing is forgotten.
+ */
 const FURTHER: FurtherOptions = {
   questions: 2000,
   taskQuestions: 2000,
   fit: { steps: 600, batchSize: 256, learningRate: 3e-4, weightDecay: 3e-5 },
 };
-/** Of a synthetic function so many questions are asked, on average. */
+/** The mean number of examples per synthetic function. */
 const QUESTIONS_A_FUNCTION = 4;
 const JUDGED_QUESTIONS = 400;
-/** Of the tasks that are kept out of a training to judge it. */
+/** The share of tasks that are held out of a training to score it. */
 const HELD_OUT_SHARE = 1 / 4;
 
-/** From `initial` or from random weights, without any measured curve. Same seed, options and back end: same weights. */
+/**
+ * Trains on synthetic functions only, from `initial` or random weights. Deterministic for a given seed and backend.
+ */
 export async function trainPrior(
   seed: number,
   dependencies: {
@@ -95,7 +99,7 @@ export async function trainPrior(
   return { featureVersion: FEATURE_VERSION, thresholds: THRESHOLDS, mean, deviation, ensemble };
 }
 
-/** Goes on from what `trainPrior` gave with measured functions. Same arguments and back end: same weights. */
+/** Fine-tunes the result of `trainPrior` on measured functions. Deterministic for given arguments and backend. */
 export function trainModel(
   prior: ModelWeights,
   { families, seed }: { readonly families: readonly Family[]; readonly seed: number },
@@ -123,15 +127,15 @@ async function fitFurther(
 const syntheticExamples = (count: number, seed: number): Example[] =>
   makeExamples(syntheticFamilies(Math.ceil(count / QUESTIONS_A_FUNCTION), seed), count, hash(seed, 'asked'));
 
-/** So many about `families`, and as many about synthetic functions. */
+/** Returns `count` examples from `families`, and as many from synthetic functions. */
 const mixedExamples = (families: readonly Family[], count: number, seed: number): Example[] => [
   ...makeExamples(families, count, seed),
   ...syntheticExamples(count, hash(seed, 'synthetic')),
 ];
 
 /**
- * Goes on from `given` with what the tasks of a cluster have shown; judged on tasks that were kept out.
- * @throws with a sentence when there is too little to learn from
+ * Fine-tunes `given` on a cluster's tasks, and scores the result on held-out tasks.
+ * @throws Error if there is too little data
  */
 export async function retrain(
   given: ModelWeights,
@@ -176,7 +180,7 @@ export async function retrain(
 const countPoints = ({ curves }: Family): number =>
   curves.reduce((sum, { points }) => sum + points.length, 0);
 
-/** Curves that can be compared: of one instrument and one size of ways. */
+/** Groups a task's curves into comparable families, by profiler, way size and hierarchy. */
 function familiesOf({ taskId, curves }: TrainingTask): Family[] {
   const groups = Map.groupBy(
     curves.filter(seesCache),
@@ -203,7 +207,7 @@ function momentsOf({ inputs }: Lesson): { readonly mean: Float32Array; readonly 
     let squares = 0;
     for (let row = 0; row < rows; row++) squares += ((values[row * columns + column] ?? 0) - centre) ** 2;
     mean[column] = centre;
-    // What never varies in training must not blow up when it does later.
+    // The offset keeps a column that is constant in training from exploding when it varies later.
     deviation[column] = Math.sqrt(squares / rows) + 1e-3;
   }
   return { mean, deviation };

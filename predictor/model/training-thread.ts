@@ -1,23 +1,23 @@
-/** Trains in a thread of its own: seconds of computing, which would be late heartbeats on the daemon's event loop. */
+/** Trains in a worker thread, because seconds of computation on the daemon's event loop would delay heartbeats. */
 import { Worker } from 'node:worker_threads';
 import { fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import type { TrainingRequest, TrainingResult } from '../types.ts';
 
 export interface TrainingOrder {
-  /** A weights file. */
+  /** The content of a weights file. */
   readonly weights: Uint8Array;
   readonly request: TrainingRequest;
 }
 
 const GIVEN_UP = fail('the training was cancelled');
 
-/** Failure: a sentence. The thread is gone when this settles, which it does soon after an abort. */
+/** The thread has exited when this settles, which happens soon after an abort. */
 export async function trainInThread(
   order: TrainingOrder,
   signal: AbortSignal,
 ): Promise<Outcome<TrainingResult, string>> {
   if (signal.aborted) return GIVEN_UP;
-  // Run from source, the thread is TypeScript, which Node runs by itself; bundled, it lies beside the bundle.
+  // Node runs the TypeScript source directly. In a build, the compiled worker is beside the bundle.
   const file = import.meta.url.endsWith('.ts') ? './training-worker.ts' : './training-worker.js';
   const worker = new Worker(new URL(file, import.meta.url), {
     execArgv: [],

@@ -1,4 +1,4 @@
-/** Thread of one training: TensorFlow lives and dies with it, so that a daemon pays for it only while it trains. */
+/** The thread of one training. TensorFlow is loaded only here, so a daemon uses its memory only while it trains. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { TrainingResult } from '../types.ts';

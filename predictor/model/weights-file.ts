@@ -1,18 +1,20 @@
 /**
- * A trained model as one file: 8 bytes of magic, the length of the header, the header as JSON, all weights as 32-bit
- * floats, and the SHA-256 of what stands before. Everything is little-endian.
+ * The file format of a trained model: 8 magic bytes, the header's length, the header as JSON, all weights as 32-bit
+ * floats, and the SHA-256 of everything before it. All numbers are little-endian.
  */
 import { createHash } from 'node:crypto';
 
 const MAGIC = 'FSCHEDW1';
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
-/** Ten times what ships: a prediction by the largest still holds the event loop for a few milliseconds only. */
+/**
+ * Several times the bundled model's size. Even the largest model blocks the event loop for only a few milliseconds.
+ */
 export const MAX_WEIGHTS_BYTES = 1024 * 1024;
 const MAX_NETWORKS = 16;
 const MAX_LAYERS = 8;
 
-/** One dense layer: `outputs = weights * inputs + bias`; `weights` by rows of inputs. */
+/** One dense layer: `outputs = weights * inputs + bias`. `weights` has one row per input. */
 export interface DenseLayer {
   readonly inputs: number;
   readonly outputs: number;
@@ -24,15 +26,15 @@ export interface DenseLayer {
 export type Network = readonly DenseLayer[];
 
 export interface ModelWeights {
-  /** What the inputs mean; a program that computes others can't use the weights. */
+  /** Identifies the input columns. A build that computes other features cannot use the weights. */
   readonly featureVersion: number;
-  /** Slowdowns whose exceeding the outputs are the log odds of; rising. */
+  /** Ascending slowdowns. Each output is the log odds of exceeding one of them. */
   readonly thresholds: readonly number[];
-  /** Of the inputs, taken off before the first layer. */
+  /** Subtracted from the inputs before the first layer. */
   readonly mean: Float32Array;
-  /** Of the inputs, divided by before the first layer. */
+  /** The inputs are then divided by this. */
   readonly deviation: Float32Array;
-  /** Trained apart; their probabilities are averaged. */
+  /** Independently trained networks, whose probabilities are averaged. */
   readonly ensemble: readonly Network[];
 }
 
@@ -77,7 +79,7 @@ export function encodeWeights(model: ModelWeights): Uint8Array {
   return bytes;
 }
 
-/** Failure: a sentence. */
+/** Validates and decodes a weights file. The error is a message for users. */
 export function decodeWeights(bytes: Uint8Array): Parsed {
   const start = MAGIC.length + LENGTH_BYTES;
   if (bytes.length < start + DIGEST_BYTES || bytes.length > MAX_WEIGHTS_BYTES) return damaged('its size');

@@ -1,12 +1,12 @@
-/** Bands of a slowdown whose misses cost an uncertain price. Pure. */
+/** Widens a prediction's band by the uncertain price of a miss. Pure. */
 import { quantileCurve } from '../choose-ways.ts';
 import type { Prediction, Quantile } from '../types.ts';
 
 /**
- * What is lost is the product of what would be simulated and of the price. In log their doubts are independent terms,
- * so that the distances of a quantile from the median add up as squares. Curves still never rise.
- * @param spread standard deviation of the logarithm of the price
- * @param error standard deviation of the slowdown that misses do not explain
+ * The lost time is the product of the simulated loss and the price. Their log errors are independent, so a quantile's
+ * distances from the median add in quadrature. The curves stay non-increasing.
+ * @param spread the standard deviation of the log price
+ * @param error the standard deviation of the slowdown that misses do not explain
  */
 export function widened(
   believed: Pick<Prediction, 'slowdown' | 'quantiles'>,
@@ -28,5 +28,5 @@ export function widened(
   });
 }
 
-/** By Tukey's lambda distribution; within 0.01 for levels from 1 to 99 %. */
+/** Approximates the normal quantile with Tukey's lambda distribution, within 0.01 for levels from 1 to 99 %. */
 const normalQuantile = (level: number): number => 4.91 * (level ** 0.14 - (1 - level) ** 0.14);

@@ -1,19 +1,20 @@
-/** Which of the known curves speak for a question. Pure. */
+/** Selects the measured curves from which a prediction is made. Pure. */
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { pagesAt } from './footprints.ts';
 import { KnownCurve } from './known-curve.ts';
 
-/** The curves that speak for a question: the nearest input size, and the next one. */
+/** The reference curves of a prediction: those at the nearest input size and at one more. */
 export interface Witnesses {
   readonly first: KnownCurve;
   readonly second: KnownCurve | null;
-  /** Pages that the program gets at the size asked for, by its runs; null: they don't tell. */
+  /** The program's pages at the requested size, estimated from its runs. Null if unknown. */
   readonly pages: number | null;
 }
 
 /**
- * The best curve of the nearest input size (by ratio), and of the next nearest; rather one on the other side of the
- * size asked for, since between two sizes is better known than beyond them. Null when there is none.
+ * Selects the best curve at the nearest input size (by ratio), and at the next nearest. The second is preferably on
+ * the other side of the requested size, because interpolation is safer than extrapolation. Returns null without
+ * curves.
  */
 export function chooseWitnesses(
   known: readonly MeasuredCurve[],
@@ -29,7 +30,7 @@ export function chooseWitnesses(
   }
   const size = Math.max(1, inputSize);
   const distance = (curve: KnownCurve): number => Math.abs(Math.log(curve.inputSize / size));
-  // A curve that says nothing of cache is no rival of one that does.
+  // A curve that depends on the cache always ranks above one that does not.
   const [first, ...others] = [...best.values()].sort(
     (left, right) =>
       Number(right.seesCache) - Number(left.seesCache) ||

@@ -1,7 +1,4 @@
-/**
- * What valgrind's tool `onepass` tells of one execution (onepass.c), and the misses that follow from it for any cache.
- * Pure.
- */
+/** The output of the valgrind tool `onepass` (onepass.c), and the misses that it implies for any cache. Pure. */
 
 import Type from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
@@ -11,9 +8,9 @@ import { Distances } from '../../protocols/schema/simulation.ts';
 import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 
-/** Of the stacks: as deep as the tool can count. */
+/** The greatest LRU stack depth that the tool can record. */
 export const MOST_DEPTH = 128;
-/** More than these are not one function. */
+/** A program that starts more processes than this is not a plausible function. */
 const MOST_PROCESSES = 10_000;
 
 const ProcessCounts = Type.Object({
@@ -43,13 +40,13 @@ const ProcessCounts = Type.Object({
     Type.Literal(true, { description: 'The process failed after an illegal instruction.' }),
   ),
 });
-/** Of one process, or of a program that it was until it became another. */
+/** The counts of one process, or of one program that it ran before an exec. */
 export type ProcessCounts = Value<typeof ProcessCounts>;
 
 export const ILLEGAL_INSTRUCTION =
   'the program received SIGILL under valgrind, so its cache need is unknown; valgrind cannot execute some instructions, such as AVX-512, AMX and SVE: build without them (no -march=native), or benchmark with resctrl';
 
-/** Failure: a sentence that says what is wrong with the lines. */
+/** Parses the tool's output, which has one JSON line per record. The error is a message for users. */
 export async function readCounts(
   lines: AsyncIterable<string>,
 ): Promise<Outcome<readonly ProcessCounts[], string>> {
@@ -73,10 +70,10 @@ function parseLine(line: string): ProcessCounts | null {
   }
 }
 
-/** How far beyond a cache its curve is told, in caches: enough to tell what a larger input would need of it. */
+/** The multiples of the cache size at which a curve is also simulated, to predict the needs of larger inputs. */
 const BEYOND = [1.125, 1.25, 1.5, 1.75, 2, 2.5, 3, 3.5, 4];
 
-/** Numbers of ways that a curve has: each of the cache, and some beyond it, but none above `most`. */
+/** The way counts of a curve: all of the cache's, and some beyond it up to `most`. */
 export function waysToTell(ways: number, most: number): number[] {
   const own = Array.from({ length: ways }, (_, i) => i + 1);
   const beyond = BEYOND.map((factor) => Math.round(ways * factor)).filter(
@@ -85,7 +82,7 @@ export function waysToTell(ways: number, most: number): number[] {
   return [...own, ...new Set(beyond)];
 }
 
-/** Misses of a cache that holds lines as cachegrind's does, by their address; null: its sets weren't counted. */
+/** The misses of a cache that selects sets by address, as cachegrind does. Null if its sets were not recorded. */
 export function simulatedMisses(
   { stacks }: Pick<ProcessCounts, 'stacks'>,
   { ways, wayBytes }: CacheGeometry,
@@ -97,13 +94,13 @@ export function simulatedMisses(
 type Distanced = Pick<ProcessCounts, 'streamed' | 'scattered'>;
 
 /**
- * Misses to expect of a real cache, whose sets pages come to by chance: a line is gone when at least `ways` of the lines
- * that were used since fell into its set, and their number is distributed as by Poisson.
+ * The expected misses of a real cache with random page placement. A line is evicted once at least `ways` other lines
+ * have entered its set since its last use, and that number has a Poisson distribution.
  */
 export const expectedMisses = (counts: Distanced, { ways, wayBytes }: CacheGeometry): number =>
   missesWhere(counts, (distance) => poissonTail(ways, distance / (wayBytes / LINE_BYTES)));
 
-/** Misses of a cache of so many bytes that holds what was used last, wherever it lies in memory. */
+/** The misses of a fully associative LRU cache of this size. */
 export const missesOfSize = (counts: Distanced, bytes: number): number =>
   missesWhere(counts, (distance) => (distance >= bytes / LINE_BYTES ? 1 : 0));
 
@@ -115,7 +112,7 @@ function missesWhere({ streamed, scattered }: Distanced, isGone: (distance: numb
   return sum(misses);
 }
 
-/** Below this each distance has a bucket of its own; from there on each doubling has `A_DOUBLING`. */
+/** Each distance below this has its own bucket. Above it, there are eight buckets per doubling. */
 const EXACT = 16;
 export const A_DOUBLING = 8;
 
@@ -127,7 +124,7 @@ export function distanceOf(bucket: number): number {
   return EXACT * 2 ** doubling * (1 + step / A_DOUBLING);
 }
 
-/** Probability of `least` or more where `mean` are expected. */
+/** The probability that a Poisson variable with this mean is at least `least`. */
 export function poissonTail(least: number, mean: number): number {
   if (mean === 0) return least > 0 ? 0 : 1;
   let below = 0;

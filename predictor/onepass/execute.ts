@@ -1,4 +1,4 @@
-/** Runs a program once under the tool `onepass`, as who calls it, and reads what that tells. */
+/** Runs a program once under the tool `onepass`, as the calling user, and reads its counts. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { ILLEGAL_INSTRUCTION, type ProcessCounts, readCounts } from './counts.ts
 import { type OnePassTool, onePassWords, verbatim } from './tool.ts';
 
 const COUNTS_FD = 3;
-/** Of what a program says of its failure. */
+/** How much of the end of the program's standard error is retained. */
 const KEPT_BYTES = 2000;
 
 export interface Execution {
@@ -25,7 +25,7 @@ export async function executeOnce(
   tool: OnePassTool,
   words: readonly string[],
   options: {
-    /** As of `OnePassOptions`. */
+    /** See `OnePassOptions`. */
     readonly stacks?: readonly CacheGeometry[];
     readonly environment: Readonly<Record<string, string | undefined>>;
     readonly cwd?: string;

@@ -1,4 +1,4 @@
-/** What one execution of a program says of its need for cache, for people. Pure. */
+/** Summarizes a program's cache needs from one execution, for display. Pure. */
 
 import type { ProcessCensus } from '../../protocols/schema/run.ts';
 import { censusOf, LINE_BYTES } from '../cachegrind.ts';
@@ -6,23 +6,25 @@ import { Simulation, totalReuse } from '../hierarchy/simulation.ts';
 import type { CacheGeometry } from '../types.ts';
 import { distanceOf, missesOfSize, type ProcessCounts } from './counts.ts';
 
-/** Of the time with all cache that there could be: what a run may take by default. */
+/** The default slowdown limit of a run. */
 const ALLOWED = 1.05;
-/** A step is at least so high, as a share of the time, and at most so long, as a factor; else it is a slope. */
+/**
+ * A drop counts as a step if it is at least this high and spans at most this factor in size. Otherwise it is a slope.
+ */
 const LEAST_STEP = 0.1;
 const LONGEST_STEP = 4;
-/** What a curve may fall between two of its points and still be flat. */
+/** The largest relative drop between two points that still counts as flat. */
 const FLAT = 0.005;
-/** The smallest cache that is drawn: what a core has for itself. */
+/** The smallest cache size in the curve, which is that of an L1 cache. */
 export const SMALLEST_BYTES = 32 * 1024;
 
 export interface SizePoint {
   readonly bytes: number;
-  /** How much longer it takes than with all cache that there could be. */
+  /** The time relative to that with an unlimited cache. */
   readonly slowdown: number;
 }
 
-/** The curve falls here: what the program goes through again and again fits from `toBytes` on. */
+/** A sharp drop in the curve: a working set of the program fits from `toBytes` on. */
 export interface Step {
   readonly fromBytes: number;
   readonly toBytes: number;
@@ -33,19 +35,19 @@ export interface Step {
 export interface Portrait {
   /** Null for a command that was given no size. */
   readonly inputSize: number | null;
-  /** Null: it was one process. */
+  /** Null if the program was a single process. */
   readonly processes: ProcessCensus | null;
   readonly instructions: number;
-  /** All memory that it used, in whole lines. */
+  /** All memory that the program touched, in whole cache lines. */
   readonly touchedBytes: number;
-  /** The smallest cache with which it takes at most 5 % longer. */
+  /** The smallest cache with which the program takes at most 5 % longer. */
   readonly workingSetBytes: number;
-  /** By size, ascending. */
+  /** Sorted by size. */
   readonly curve: readonly SizePoint[];
   readonly steps: readonly Step[];
-  /** Of this machine: slowdown with 1, 2, … ways, relative to all of them. */
+  /** The slowdown on this machine with 1, 2, … ways, relative to all of them. */
   readonly ways: readonly number[];
-  /** With so many it takes at most 5 % longer than with all. */
+  /** The fewest ways with which the program takes at most 5 % longer than with all. */
   readonly neededWays: number;
 }
 
@@ -87,7 +89,7 @@ export function portraitOf(
 
 export const byInputSize = (a: Portrait, b: Portrait): number => (a.inputSize ?? 0) - (b.inputSize ?? 0);
 
-/** Those that buckets of distances tell apart. */
+/** The cache sizes that the distance buckets can distinguish. */
 function sizesUpTo(largest: number): number[] {
   const sizes: number[] = [];
   for (let bucket = 0; (sizes.at(-1) ?? 0) < largest; bucket += 1) {
@@ -97,7 +99,7 @@ function sizesUpTo(largest: number): number[] {
   return sizes;
 }
 
-/** Where the curve falls without a rest, and far enough to be worth a word. */
+/** Finds the uninterrupted drops of the curve that are large enough to report. */
 function stepsOf(curve: readonly SizePoint[]): Step[] {
   const steps: Step[] = [];
   let from = curve[0];
@@ -117,7 +119,7 @@ function stepsOf(curve: readonly SizePoint[]): Step[] {
   return steps;
 }
 
-/** The power of its input size with which something grows, by a line through the logarithms; null for one size. */
+/** The power of the input size with which a value grows, from a log-log regression. Null for fewer than two sizes. */
 export function growthOf(
   points: readonly { readonly inputSize: number; readonly value: number }[],
 ): number | null {

@@ -1,4 +1,4 @@
-/** Draws how much slower a program is with less cache, a line for each input size. Pure. */
+/** Plots a program's slowdown against the cache size, with one line per input size. Pure. */
 import { svgPage } from '../svg-page.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { Portrait } from './portrait.ts';
@@ -6,7 +6,7 @@ import type { Portrait } from './portrait.ts';
 const WIDTH = 720;
 const HEIGHT = 420;
 const PLOT = { left: 64, right: 24, top: 76, bottom: 88 } as const;
-/** A flat curve is drawn at the bottom of this, so that it looks flat. */
+/** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
 const LEAST_TOP = 1.2;
 const COLOURS: readonly (readonly [string, string])[] = [
   ['#0b62b8', '#6cb2ff'],

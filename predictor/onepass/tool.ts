@@ -1,7 +1,7 @@
 /**
- * The tool `onepass` for valgrind, made here from its source: a tool is linked with valgrind's own core, which Debian's
- * package brings along, so it fits the valgrind that is installed. It takes a second, once for each version. Where there
- * is no compiler the one that came with the package is tried.
+ * Builds the valgrind tool `onepass` from its source. A tool is linked with valgrind's core, which Debian's package
+ * includes, so the result matches the installed valgrind. The build takes a second, once per version. Without a
+ * compiler, the prebuilt tool from fsched's package is tried.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -26,15 +26,15 @@ export const SOURCE = fileURLToPath(
 interface Platform {
   readonly name: string;
   readonly define: string;
-  /** Of the folder of its libraries, where a system can have those of several. */
+  /** The multiarch triple, which names the library directory. */
   readonly triple: string;
 }
-/** Of the machine, as valgrind names it. */
+/** Valgrind's platform names, by Node's architecture name. */
 const PLATFORMS: Readonly<Record<string, Platform>> = {
   x64: { name: 'amd64-linux', define: 'amd64', triple: 'x86_64-linux-gnu' },
   arm64: { name: 'arm64-linux', define: 'arm64', triple: 'aarch64-linux-gnu' },
 };
-/** As valgrind's own tools are made; there is no C library in them. The address is out of the way of programs. */
+/** The flags of valgrind's own tools, which have no C library. The load address avoids the program's address range. */
 const FLAGS = [
   ...[
     '-std=gnu11',
@@ -55,16 +55,17 @@ const INSTALL = 'install valgrind and gcc, for example with: apt-get install val
 
 export interface OnePassTool {
   readonly valgrind: string;
-  /** What VALGRIND_LIB has to be. In it lie `program`, and links to `others`, which are valgrind's. */
+  /** The value for VALGRIND_LIB. It contains `program`, and links to `others`, which belong to valgrind. */
   readonly folder: string;
   readonly program: string;
   readonly others: readonly string[];
 }
 
 /**
- * @param valgrind its path, without links: its parts are looked for beside it
- * @param cache a folder for what is made here
- * @returns or a sentence that says why not, and what to do
+ * Finds the tool in the cache, and builds it if it is missing.
+ * @param valgrind its path without symlinks, because its libraries are searched relative to it
+ * @param cache a directory for built tools
+ * @returns the tool, or an error that gives the cause and the remedy
  */
 export async function findOnePass(valgrind: string, cache: string): Promise<Outcome<OnePassTool, string>> {
   const platform = PLATFORMS[process.arch];
@@ -86,7 +87,9 @@ export async function findOnePass(valgrind: string, cache: string): Promise<Outc
   }
 }
 
-/** Why it can't be had here, and what to do; null: it can, as far as is seen without making it. */
+/**
+ * Returns why the tool is unavailable and the remedy, or null. It avoids a build if the compiler and libraries exist.
+ */
 export async function whyNoOnePass(valgrind: string): Promise<string | null> {
   const platform = PLATFORMS[process.arch];
   if (platform === undefined) return NO_PLATFORM;
@@ -94,7 +97,7 @@ export async function whyNoOnePass(valgrind: string): Promise<string | null> {
     await Promise.all([findParts(valgrind, platform), run(COMPILER, ['--version'], { timeout: LIMIT_MS })]);
     return null;
   } catch {
-    // The one that came with the package may fit.
+    // The prebuilt tool may still work.
     const folder = await mkdtemp(join(tmpdir(), 'fsched-onepass-'));
     try {
       return (await findOnePass(valgrind, folder)).ok ? null : INSTALL;
@@ -104,10 +107,10 @@ export async function whyNoOnePass(valgrind: string): Promise<string | null> {
   }
 }
 
-/** What valgrind looks for beside a tool. */
+/** The files that valgrind expects beside a tool. */
 const othersOf = (platform: string): readonly string[] => [`vgpreload_core-${platform}.so`, 'default.supp'];
 
-/** The file `name` of the valgrind that is installed. @throws when it isn't there */
+/** Finds the file `name` of the installed valgrind. @throws if it is missing */
 async function having(valgrind: string, name: string, { triple }: Platform): Promise<string> {
   const prefix = join(dirname(valgrind), '..');
   const places = ['libexec', `lib/${triple}`, 'lib64', 'lib'].map((place) => join(prefix, place, 'valgrind'));
@@ -120,23 +123,23 @@ interface Parts {
   readonly libraries: readonly string[];
 }
 
-/** What a tool is made of. @throws when some of it isn't there */
+/** Finds the headers and libraries that a tool is built from. @throws if any is missing */
 async function findParts(valgrind: string, platform: Platform): Promise<Parts> {
   const headers = join(dirname(valgrind), '../include/valgrind');
   if (!(await exists(join(headers, 'pub_tool_basics.h'))))
     throw new Error(`${headers} has no headers for tools`);
   const find = (name: string) => having(valgrind, `${name}-${platform.name}.a`, platform);
   const [core, vex] = await Promise.all([find('libcoregrind'), find('libvex')]);
-  // What the compiler's own library asks of a C library, on arm64 at least; older versions have none.
+  // It provides the C library functions that libgcc needs, at least on arm64. Older valgrind versions lack it.
   const support = await find('libgcc-sup').catch(() => null);
   return { headers, libraries: [core, vex, '-lgcc', ...(support === null ? [] : [support])] };
 }
 
 /**
- * Links the tool with the core of `valgrind` into the folder `into`.
- * @param target a kind of machine, as Node names it, and a compiler for it. @default this machine
- * @returns the name of the file
- * @throws when there is no compiler, or a part of valgrind is missing
+ * Links the tool with the core of `valgrind` into the directory `into`.
+ * @param target an architecture, as Node names it, and a compiler for it. @default this machine
+ * @returns the file name
+ * @throws if there is no compiler, or a part of valgrind is missing
  */
 export async function linkOnePass(
   valgrind: string,
@@ -160,7 +163,7 @@ export async function linkOnePass(
 const programOf = (platform: string): string => `onepass-${platform}`;
 const shippedFor = (platform: string): string => join(dirname(SOURCE), programOf(platform));
 
-/** The folder appears whole or not at all. */
+/** Builds the tool in a temporary directory and renames it, so that `folder` appears atomically. */
 async function make(valgrind: string, platform: Platform, folder: string): Promise<void> {
   const { name } = platform;
   const others = await Promise.all(othersOf(name).map((file) => having(valgrind, file, platform)));
@@ -174,7 +177,7 @@ async function make(valgrind: string, platform: Platform, folder: string): Promi
       await tryOut(valgrind, draft);
     });
     await rename(draft, folder).catch(async (error: unknown) => {
-      // Another process was faster.
+      // Another process may have built it first.
       if (!(await exists(folder))) throw error;
     });
   } finally {
@@ -182,7 +185,7 @@ async function make(valgrind: string, platform: Platform, folder: string): Promi
   }
 }
 
-/** It was linked with the core of another version, perhaps. @throws when valgrind can't run it */
+/** Tests the prebuilt tool, which may be linked with another valgrind version. @throws if valgrind cannot run it */
 async function tryOut(valgrind: string, folder: string): Promise<void> {
   const words = onePassWords(valgrind, { countsFd: 1, log: '/dev/null' });
   const [program, ...args] = [...words, '/bin/true'];
@@ -197,17 +200,17 @@ const exists = (path: string): Promise<boolean> =>
   );
 
 export interface OnePassOptions {
-  /** Caches of which the depth of each access in its set is counted, which costs time. @default [] */
+  /** The caches for which each access's LRU stack depth is recorded, which takes extra time. @default [] */
   readonly stacks?: readonly CacheGeometry[];
   readonly countsFd: number;
-  /** For what valgrind itself has to say; see `verbatim`. */
+  /** The file for valgrind's own messages. See `verbatim`. */
   readonly log: string;
 }
 
-/** For a name of a file that valgrind is given: in it %p is the number of a process, and %% a percent sign. */
+/** Escapes a file name for valgrind, which expands %p to a process id and %% to a percent sign. */
 export const verbatim = (path: string): string => path.replaceAll('%', '%%');
 
-/** Words before those of a program, to be started with VALGRIND_LIB as `OnePassTool` says. */
+/** The arguments that precede the program's. Set VALGRIND_LIB to the `folder` of the `OnePassTool`. */
 export const onePassWords = (
   valgrind: string,
   { stacks = [], countsFd, log }: OnePassOptions,
@@ -219,7 +222,7 @@ export const onePassWords = (
   `--counts-fd=${countsFd}`,
   '--trace-children=yes',
   '--vgdb=no',
-  // What valgrind itself has to say must not get into the program's standard error.
+  // Keep valgrind's own messages out of the program's standard error.
   `--log-file=${log}`,
 ];
 

@@ -1,6 +1,6 @@
 /**
- * What a function gains from cache that others use as well, by what is believed of it alone. Quick rather than exact:
- * the master asks for each division that it thinks of. Pure.
+ * Models what a function gains from a shared cache, from its predicted curve alone. It favours speed over accuracy,
+ * because the master evaluates it for every candidate division. Pure.
  */
 import { exceedings } from '../choose-ways.ts';
 import { poissonTail } from '../onepass/counts.ts';
@@ -9,24 +9,24 @@ import type { Prediction } from '../types.ts';
 export type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>;
 
 export interface Appetite {
-  /** What it costs by its room: 0, 1/4, 2/4 … ways. */
+  /** The function's cost by its effective capacity, at 0, 1/4, 2/4 … ways. */
   readonly costs: Float64Array;
-  /** How fast it fills a cache with lines, by its room. */
+  /** The rate at which it inserts cache lines, by its effective capacity. */
   readonly flows: Float64Array;
-  /** What it costs with 1..all ways to itself. */
+  /** Its cost with 1..all dedicated ways. */
   readonly alone: readonly number[];
 }
 
-/** Steps of room in a way. */
+/** The number of capacity steps per way. */
 export const STEPS = 4;
-/** Nobody brings in nothing. */
+/** Every function inserts at least some lines. */
 const LEAST_FLOW = 1e-6;
-/** Below one way a curve falls so many times as steeply as from there to two. */
+/** Below one way, a curve is assumed to be this many times as steep as between one and two ways. */
 const STEEPER = 2;
 
 /**
- * @param waiting share of its time that it waits for memory although it has the whole cache
- * @param promise see `DivideOptions`
+ * @param waiting the fraction of its time that the function stalls on memory even with the whole cache
+ * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_PROMISE`
  */
 export function appetiteOf(
   believed: Believed,
@@ -43,7 +43,7 @@ export function appetiteOf(
   return { costs, flows, alone };
 }
 
-/** A curve over 1..all ways as one over room, from none to all. */
+/** Resamples a curve over 1..all ways to one over effective capacity, starting at zero. */
 function byRoom(curve: readonly number[]): Float64Array {
   const [one = 1, two = one] = curve;
   const none = one + (STEEPER * (one - two) * roomOf(1)) / (roomOf(2) - roomOf(1));
@@ -59,7 +59,7 @@ function byRoom(curve: readonly number[]): Float64Array {
   return found;
 }
 
-/** The ways that have as much room as each step. */
+/** For each capacity step, the fractional way count that has this effective capacity. */
 function scaleOf(all: number): Float64Array {
   const known = scales[all];
   if (known !== undefined) return known;
@@ -75,9 +75,10 @@ function scaleOf(all: number): Float64Array {
 const scales: Float64Array[] = [];
 
 /**
- * Pages fall into sets by chance, so of k ways a function can use fewer: some sets are full while others have room.
- * This is the room, in ways, at which a line finds its set full once in four times; one large class wastes less than
- * many small ones. Of several odds that were tried these lead to the best divisions.
+ * The effective capacity of a partition, in ways. Pages map to sets at random, so some sets overflow while others have
+ * space, and a function can use fewer than k of k ways. This is the occupancy at which a line finds its set full one
+ * time in four; that probability gave the best divisions of those tried. One large partition wastes less than many
+ * small ones.
  */
 export function roomOf(ways: number): number {
   const known = rooms[ways];

@@ -1,4 +1,4 @@
-/** From curves to the figures of `npm run bench:policy`: what is drawn, what policies are told, what comes out. */
+/** The core of `npm run bench:policy`: draws mixes of functions, predicts their curves and compares the policies. */
 import { DEFAULT_MAX_SLOWDOWN } from '../choose-ways.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import type { CurveSet, FunctionCurve } from '../dataset/types.ts';
@@ -11,23 +11,23 @@ import { fromCounts, fromTimes, type Workload } from './workload.ts';
 
 export interface BenchmarkOptions {
   readonly curves: CurveSet;
-  /** What was counted when they were measured; without it functions that stream are told by their times. */
+  /** The raw counts behind the curves. Without them, streaming functions are identified by their times. */
   readonly counts: readonly CountedExecution[];
   /**
-   * What the model learns from, but for functions of `curves`; null, or where nothing is left: from `curves`, each
-   * time without the functions that it is asked about.
+   * The model's training set, from which the functions of `curves` are removed. If it is null or nothing remains, the
+   * model is cross-validated on `curves`.
    */
   readonly train: CurveSet | null;
   readonly folds: number;
   readonly seed: number;
-  /** Of each scenario. */
+  /** The number of mixes per scenario. */
   readonly mixes: number;
   /** @default SCENARIOS */
   readonly scenarios?: readonly Scenario[];
 }
 
 export interface BenchmarkPorts {
-  /** Told what goes on, in a few words. */
+  /** Receives short progress messages. */
   readonly progress: (what: string) => void;
   /** @default the model of the evaluation */
   readonly learn?: typeof learnedPredictor;
@@ -38,7 +38,7 @@ export async function benchmarkPolicies(options: BenchmarkOptions, ports: Benchm
   const { ways } = curves.geometry;
   const told = await tellAll(options, ports);
   const tell = (curve: FunctionCurve): Told => told.get(curve) as Told;
-  // UCP and others give each function a way at least.
+  // Skip scenarios with more functions than ways, because UCP and others give each function at least one.
   const possible = scenarios.filter(({ functions, caches }) => functions <= caches * ways);
   return possible.flatMap((scenario) => {
     const mixes = mixesOf([...told.keys()], scenario, options.mixes, seed);
@@ -88,7 +88,7 @@ function truthsOf(
   );
 }
 
-/** A file with functions of its own is asked about by a model that learned from all others. */
+/** The functions of a user's file are predicted by a model that is trained on all other functions. */
 function splitsFor({ curves, train, folds, seed }: BenchmarkOptions): readonly Split[] {
   const known = functionsOf(curves);
   const unseen = train?.curves.filter(({ name }) => !known.has(name)) ?? [];

@@ -1,4 +1,4 @@
-/** Lets policies divide caches among the same functions, and holds what they do against each other. Pure. */
+/** Runs every policy on the same mixes of functions, and compares the results. Pure. */
 import type { FunctionCurve } from '../dataset/types.ts';
 import { type Metrics, metricsOf } from './metrics.ts';
 import { FSCHED } from './policies/fsched.ts';
@@ -12,7 +12,7 @@ import type { Scenario } from './scenarios.ts';
 import { type Division, slowdownsOf } from './shared-cache.ts';
 import { ASKING } from './tenants.ts';
 
-/** `nothing`: it looks at no curve; `predicted`: those of functions that nobody has seen at this size; `truth`. */
+/** The curves that a policy gets: none, predictions for unseen functions and sizes, or the true ones. */
 export type Knowledge = 'nothing' | 'predicted' | 'truth';
 
 interface Contestant {
@@ -33,7 +33,7 @@ export interface Row extends Metrics {
   readonly scenario: Scenario;
   readonly policy: string;
   readonly knows: Knowledge;
-  /** Throughput by that of UCP with the true curves, and half of its 95 % confidence interval over mixes. */
+  /** Throughput relative to UCP with the true curves, and half of its 95 % confidence interval over the mixes. */
   readonly ofUcp: { readonly value: number; readonly spread: number };
 }
 
@@ -42,7 +42,7 @@ export interface Told {
   readonly predicted: Tenant;
 }
 
-/** @param mixes at least one */
+/** @param mixes must not be empty */
 export function* compare(
   scenario: Scenario,
   mixes: readonly (readonly FunctionCurve[])[],
@@ -88,7 +88,7 @@ export function* compare(
   }));
 }
 
-/** @throws Error for a division that is none: no figure of that policy is worth anything */
+/** @throws Error for an invalid division, because all figures of a broken policy are meaningless */
 function assertSound(
   name: string,
   division: Division,
@@ -137,7 +137,7 @@ function ratioOf(metrics: readonly Metrics[], reference: readonly Metrics[]): Ro
   const all = metrics.reduce((sum, { stp }) => sum + stp, 0);
   const value = all / reference.reduce((sum, { stp }) => sum + stp, 0);
   const mean = all / value / metrics.length;
-  // Of a ratio of sums, by its linear part.
+  // The variance of a ratio of sums, by the delta method.
   const variance =
     metrics.reduce((sum, { stp }, i) => sum + (stp - value * (reference[i]?.stp ?? 0)) ** 2, 0) /
     Math.max(1, metrics.length - 1);

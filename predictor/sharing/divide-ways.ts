@@ -1,60 +1,60 @@
 /**
- * Divides the ways of one cache among the functions that run in it, by what is believed of them. Pure.
+ * Divides the ways of one cache among the functions that run in it, from their predicted curves. Pure.
  *
- * Who gains from cache shares most of it; who brings in much and keeps little of it is shut into a few ways, as LFOC
- * does with streams. Small classes waste room (see `roomOf`), so a class for each only pays where functions are few,
- * or where one was promised its ways. Who is shut in is found by trying: always the one without whom all together gain
- * most.
+ * Functions that benefit from cache share most of it. Streaming functions, which insert many lines and reuse few, are
+ * confined to a few ways, as in LFOC. Small partitions waste capacity, so one partition per function pays off only if
+ * there are few functions or one has a guarantee. A greedy search repeatedly confines the function whose removal from
+ * the shared partition helps most.
  */
 import { type Appetite, appetiteOf, type Believed } from './appetite.ts';
 import { bestShares, type Shares } from './best-shares.ts';
 import { costsTogether } from './together.ts';
 
 export interface Demand {
-  /** Of at least one way; all of one cache. */
+  /** The predicted curve, with at least one way. All demands must be for the same cache. */
   readonly believed: Believed;
-  /** How much slower it may be than with the whole cache. */
+  /** The slowdown limit, relative to the whole cache. */
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
   readonly waiting?: number;
-  /** Ways that it was promised: it has a class of its own, of at least so many. @default none */
+  /** Its guaranteed ways. It gets its own partition with at least this many. @default none */
   readonly promised?: number;
 }
 
 export interface DivideOptions {
   readonly ways: number;
-  /** Classes of service that there are, at least 1. @default as many as are of use */
+  /** The number of available classes of service, at least 1. @default unlimited */
   readonly classes?: number;
-  /** @default DEFAULT_PROMISE */
+  /** The cost of exceeding a slowdown limit. @default DEFAULT_PROMISE */
   readonly promise?: number;
 }
 
-/** Functions that share ways, by their place among the demands. */
+/** A group of functions that share ways. `members` are indexes into the demands. */
 export interface Share {
   readonly members: readonly number[];
   readonly ways: number;
 }
 
 export interface Divided {
-  /** Each function is in one of them; together they have no more ways than there are. */
+  /** Each function is in exactly one share, and the shares fit in the cache. */
   readonly shares: readonly Share[];
-  /** The sum of the slowdowns to expect, and of broken promises: less is better. */
+  /** The sum of the expected slowdowns and of the costs of exceeded limits. Lower is better. */
   readonly cost: number;
 }
 
 /**
- * What it costs that a function is slower than allowed, in times its own length. More keeps more of them within it,
- * and makes others slower: this value costs almost no total throughput in `npm run bench:policy`.
+ * The cost of a function exceeding its slowdown limit, in units of slowdown. A higher value keeps more functions
+ * within their limits and slows down the others. This one costs almost no throughput in `npm run bench:policy`.
  */
 export const DEFAULT_PROMISE = 0.1;
 
-/** Of rounding: less is no gain. */
+/** The rounding tolerance. A smaller improvement does not count. */
 const TIE = 1e-9;
-/** All are tried first alone and then beside the first; after that only those that were best. */
+/** The first two rounds try every function. Later rounds try only the best few of the previous round. */
 const THOROUGH_ROUNDS = 2;
 const FAVOURITES = 3;
 
-/** @returns null: what was promised is more than there is, or needs more classes */
+/** @returns null if the guarantees need more ways or classes of service than there are */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
   const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_PROMISE } = options;
   const appetites = demands.map(({ believed, maxSlowdown, waiting = 0 }) =>
@@ -100,7 +100,7 @@ export function divideWays(demands: readonly Demand[], options: DivideOptions): 
 
 const without = (members: readonly number[], one: number): number[] => members.filter((each) => each !== one);
 
-/** Fewer ways than promised are no choice. */
+/** Forbids the way counts below a guarantee, by giving them an infinite cost. */
 const from =
   (promised: number) =>
   (cost: number, index: number): number =>

@@ -1,26 +1,26 @@
 /**
- * Whether one more function had better start where there are too few ways for it, or wait. Pure.
+ * Decides whether a new run should start on a cache that has too few free ways for it, or wait. Pure.
  *
- * Who yields leaves its ways to others when these come, and shares with all who do so what nobody has for itself. That
- * slows them down, and the one that comes gets something done instead of nothing. What counts is what all get done
- * together, by the curves that are believed of them, from now on: how long the others still take nobody knows.
+ * Best-effort runs give up their ways when cache is scarce, and share all ways that are not dedicated. Admitting the
+ * new run slows them down, but lets it make progress. The criterion is the predicted total throughput from now on,
+ * because the remaining time of the other runs is unknown.
  */
 import { type Known, progressTogether } from './together.ts';
 
-/** Who yields, and the ways that it has now, or would have if there were enough. */
+/** A best-effort run, and the ways that it has now or would have if there were enough. */
 export interface Yielding extends Known {
   readonly ways: number;
 }
 
 export interface Newcomer extends Known {
-  /** Ways that it has to have for itself; null: it yields too. */
+  /** The dedicated ways that it needs. Null for a best-effort run. */
   readonly promised: number | null;
 }
 
 /**
- * What all get done more, in times of what one does with a whole cache to itself, than if the newcomer waited. Not above
- * 0: it should.
- * @param ways that nobody has for itself
+ * The gain in total throughput if the new run starts now, in units of one run with a whole cache to itself. It should
+ * wait unless the gain is positive.
+ * @param ways the ways that are not dedicated to any run
  */
 export function gainOfJoining(there: readonly Yielding[], newcomer: Newcomer, ways: number): number {
   const { promised, believed } = newcomer;
@@ -30,7 +30,7 @@ export function gainOfJoining(there: readonly Yielding[], newcomer: Newcomer, wa
   return 1 / slowdownWith(believed, promised) + progressTogether(there, ways - promised) - before;
 }
 
-/** As long as there are enough ways each has its own. */
+/** The throughput before the new run starts. Each run can have its own ways if there are enough. */
 function progressOf(there: readonly Yielding[], ways: number): number {
   const together = progressTogether(there, ways);
   if (there.reduce((sum, each) => sum + each.ways, 0) > ways) return together;

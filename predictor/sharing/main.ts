@@ -1,4 +1,4 @@
-/** `npm run bench:policy`: the table that tells which policy makes most of a cache that is too small for all. */
+/** `npm run bench:policy`: compares how well policies divide a cache that is too small for all of its functions. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -15,7 +15,7 @@ const sentence = (error: unknown): string => (error instanceof Error ? error.mes
 
 const isTerminal = process.stderr.isTTY === true;
 let said = '';
-/** Over and over in the same line of a terminal; elsewhere a line for each thing that is begun. */
+/** Rewrites one line on a terminal. Elsewhere, it prints one line per stage. */
 function progress(what: string): void {
   const [thing = what] = what.split(': ');
   if (isTerminal) process.stderr.write(`\r\x1b[K${what}`);

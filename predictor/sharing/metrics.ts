@@ -1,23 +1,23 @@
-/** What a division of the cache is worth. Pure. */
+/** The metrics by which a division of the cache is scored. Pure. */
 
-/** Of rounding, where a slowdown is held against the one allowed. */
+/** The rounding tolerance for comparing a slowdown with its limit. */
 const EPSILON = 1e-9;
 
 export interface Metrics {
   /**
-   * System throughput: the sum of what each gets done of what it would alone (Eyerman and Eeckhout, IEEE Micro 2008,
-   * "STP", the weighted speed-up of others), by the number of functions: 1 is best.
+   * System throughput, or weighted speed-up (Eyerman and Eeckhout, IEEE Micro 2008): each function's speed relative to
+   * running alone, averaged over the functions. 1 is best.
    */
   readonly stp: number;
-  /** Average normalised turnaround time (the same): the mean slowdown; 1 is best. */
+  /** Average normalized turnaround time, from the same paper: the mean slowdown. 1 is best. */
   readonly antt: number;
-  /** The largest slowdown by the smallest (Mutlu and Moscibroda, MICRO 2007); 1 is best. */
+  /** The largest slowdown divided by the smallest (Mutlu and Moscibroda, MICRO 2007). 1 is best. */
   readonly unfairness: number;
-  /** Share of functions that are slower than they were promised. */
+  /** The share of functions that exceed their slowdown limit. */
   readonly broken: number;
 }
 
-/** @param slowdowns at least one, each at least 1 */
+/** @param slowdowns must not be empty, and each must be at least 1 */
 export function metricsOf(slowdowns: readonly number[], maxSlowdowns: readonly number[]): Metrics {
   const mean = (measure: (slowdown: number, i: number) => number): number =>
     slowdowns.reduce((sum, slowdown, i) => sum + measure(slowdown, i), 0) / slowdowns.length;

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { wholeNumber } from '../eval/options.ts';
 
 export interface CliOptions {
-  /** Paths; null: the curves that ship with the program, and no picture. */
+  /** File paths. Null selects the bundled curves, and no figure. */
   readonly data: string | null;
   readonly svg: string | null;
   readonly json: boolean;
@@ -27,7 +27,7 @@ these get done.
   --json      the figures as JSON
   --svg       draws throughput by the number of functions into this file`;
 
-/** @throws Error with a sentence about what is wrong */
+/** @throws Error that names the invalid option */
 export function parseOptions(args: readonly string[]): CliOptions | 'help' {
   const { values } = parseArgs({
     args: [...args],

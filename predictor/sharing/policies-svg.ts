@@ -1,4 +1,4 @@
-/** Draws what policies make of a cache, by how many functions are in it. Pure. */
+/** Plots each policy's throughput against the number of functions in the cache. Pure. */
 import { escapeXml, svgPage } from '../svg-page.ts';
 import type { Knowledge, Row } from './compare.ts';
 
@@ -6,11 +6,11 @@ interface Line {
   readonly policy: string;
   readonly knows: Knowledge;
   readonly name: string;
-  /** On light and on dark paper. */
+  /** The colours for the light and the dark theme. */
   readonly colours: readonly [string, string];
 }
 
-/** What all others are held against. */
+/** The policy that all others are plotted relative to. */
 const BASE = 'shared LRU';
 const LINES: readonly Line[] = [
   { policy: 'oracle', knows: 'truth', name: 'oracle', colours: ['#8a94a3', '#7d8896'] },
@@ -24,16 +24,16 @@ const LINES: readonly Line[] = [
 const WIDTH = 720;
 const HEIGHT = 440;
 const PLOT = { left: 64, right: 24, top: 76, bottom: 110 } as const;
-/** Between lines of the grid, of the throughput. */
+/** The spacing of the throughput grid lines. */
 const STEP = 0.02;
 const LEGEND = { columns: 3, width: 215, line: 22 } as const;
 
-/** Of rounding. */
+/** The rounding tolerance. */
 const TIE = 1e-9;
 
 const round = (value: number): number => Math.round(value * 10) / 10;
 
-/** @param rows with two numbers of functions on one cache, or more */
+/** @param rows must cover at least two function counts on a single cache */
 export function policiesSvg(rows: readonly Row[]): string {
   const most = Math.max(...rows.map(({ scenario }) => scenario.classes));
   const own = rows.filter(({ scenario }) => scenario.caches === 1 && scenario.classes === most);

@@ -1,37 +1,34 @@
 /**
- * What divides a cache.
+ * The interface of the policies that divide a cache.
  *
- * tenant     a function that runs now, with what is known of it
- * policy     from tenants to classes of service
+ *     tenant   a running function and its curves (unrelated to the cluster's tenants)
+ *     policy   assigns tenants to classes of service
  */
 import type { Believed } from './appetite.ts';
 import { type Division, slowdownsOf } from './shared-cache.ts';
 import type { Workload } from './workload.ts';
 
-/** What a policy is told of a function: what is so, or what is believed. */
+/** A policy's information about one function, either true or predicted. */
 export interface Tenant {
   readonly workload: Workload;
   readonly believed: Believed;
   /** See `waitingShare`. */
   readonly waiting: number;
-  /** Ways that others' predictors ask for, by their names. */
+  /** The ways that other predictors request, by predictor name. */
   readonly asked: ReadonlyMap<string, number>;
   readonly maxSlowdown: number;
 }
 
 export interface Cache {
   readonly ways: number;
-  /** Classes of service that can be told apart. */
+  /** The number of available classes of service. */
   readonly classes: number;
 }
 
 export interface Policy {
   readonly name: string;
   divide(tenants: readonly Tenant[], cache: Cache): Division;
-  /**
-   * Which functions run on which of several caches, at most `most` on each.
-   * @default they are dealt out in turn
-   */
+  /** Assigns functions to caches, with at most `most` on each. @default round robin */
   place?(
     tenants: readonly Tenant[],
     caches: number,
@@ -40,7 +37,7 @@ export interface Policy {
   ): readonly (readonly number[])[];
 }
 
-/** By the policy's own reckoning: what all together get done. */
+/** The total throughput of a division, estimated from the policy's own information. */
 export const throughputOf = (tenants: readonly Tenant[], division: Division): number =>
   slowdownsOf(
     tenants.map(({ workload }) => workload),

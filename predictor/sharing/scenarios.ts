@@ -1,4 +1,4 @@
-/** Which functions run together, and on what. Pure. */
+/** The benchmark's scenarios, and the mixes of functions that it draws for them. Pure. */
 import type { FunctionCurve } from '../dataset/types.ts';
 import { hash, randomFrom } from '../random.ts';
 
@@ -9,7 +9,7 @@ export interface Scenario {
   readonly classes: number;
 }
 
-/** A socket of a server has eight to sixteen. */
+/** A server socket has eight to sixteen classes of service. */
 const MANY = 16;
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -21,7 +21,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { functions: 16, caches: 4, classes: MANY },
 ];
 
-/** Mixes of different functions, as far as there are so many, each at one of its sizes. */
+/** Draws mixes of functions, each at a random size. A function repeats within a mix only if there are too few. */
 export function mixesOf(
   curves: readonly FunctionCurve[],
   { functions, caches, classes }: Scenario,

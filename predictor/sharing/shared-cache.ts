@@ -1,34 +1,34 @@
 /**
- * How functions that share ways slow each other down, from what each does alone. Pure.
+ * Models how functions that share ways slow each other down, from their behaviour when they run alone. Pure.
  *
- * Between two uses of a line others bring in theirs. How many all have used in a time is the sum of what each has used
- * (its footprint), and that grows by the misses that it would have if it kept just these lines (Xiang and others,
- * ASPLOS 2013; the same sum gives the shared eviction time of AET, Hu and others, USENIX ATC 2016). So all footprints
- * are followed from nothing on; a use whose line is as old as that finds it still there if less than all ways of its
- * set were filled since, which is chance, as pages lie (see `expectedMisses`). A function that waits for memory brings
- * in less: speeds and misses are found together. What memory's bandwidth does is left out.
+ * Between two uses of a line, the other functions insert their lines. The total number of lines used in an interval is
+ * the sum of the functions' footprints, and each footprint grows at the miss rate of a cache of that size (Xiang et
+ * al., ASPLOS 2013; the same sum gives the shared eviction time of AET, Hu et al., USENIX ATC 2016). The model
+ * therefore grows all footprints from zero. An access of a given age hits if fewer lines than there are ways have
+ * entered its set since, which is random (see `expectedMisses`). A function that stalls on memory inserts lines more
+ * slowly, so speeds and misses are solved together by iteration. Memory bandwidth is not modelled.
  */
 import { poissonTail } from '../onepass/counts.ts';
 import { PARTS, type Workload } from './workload.ts';
 
-/** Functions that run at once, by their place in a mix, in ways that they share. */
+/** A class of service: functions that share ways. `members` are indexes into the mix. */
 export interface Class {
   readonly members: readonly number[];
   readonly ways: number;
-  /** Ways that each member may use of them, where masks overlap in part. @default all */
+  /** The ways that each member may use, if their masks overlap only partly. @default all */
   readonly most?: readonly number[];
-  /** Which cache it is a part of. @default 0 */
+  /** The index of its cache. @default 0 */
   readonly cache?: number;
 }
 
-/** Each function of a mix is in one class; those of a cache together have no more ways than it has. */
+/** Each function of a mix is in exactly one class, and the classes of a cache fit in its ways. */
 export type Division = readonly Class[];
 
-/** Until speeds and misses agree to this; where they swing, so many rounds. */
+/** The iteration stops when the slowdowns change by less than this, or after the round limit if they oscillate. */
 const AGREED = 1e-3;
 const MOST_ROUNDS = 16;
 
-/** How much slower each of a mix is than with a whole cache to itself; at least 1. */
+/** The slowdown of each function in a mix, relative to having a whole cache to itself. Each is at least 1. */
 export function slowdownsOf(mix: readonly Workload[], division: Division): number[] {
   const slowdowns = mix.map(() => Number.NaN);
   for (const each of division) {
@@ -59,7 +59,7 @@ export function slowdownsWithin(
   return slowdowns;
 }
 
-/** What each needn't wait, since its lines are still there. Loops over typed arrays: the benchmark lives in here. */
+/** The stall time that each function saves through hits. This is the benchmark's hot loop, so it uses typed arrays. */
 function keptWithin(
   members: readonly Workload[],
   slowdowns: readonly number[],
@@ -81,7 +81,7 @@ function keptWithin(
     for (let i = 0; i < count; i += 1) {
       const own = (footprints[i] as number) + (waits[i] as number) / (slowdowns[i] as number) / all;
       footprints[i] = own;
-      // Who may use some ways only leaves the others alone.
+      // A function that is limited to some ways cannot fill the others.
       filled += Math.min(own, (most[i] as number) * PARTS);
     }
     for (let i = 0; i < count; i += 1) {
@@ -97,23 +97,23 @@ function keptWithin(
   return kept;
 }
 
-/** Of a step: its uses are spread over it. */
+/** Half of a step, because a step's accesses are spread evenly over it. */
 const HALF = 0.5;
 
 const losses: Float64Array[] = [];
 
-/** That a set of `ways` ways has lost a line, by how many others came since: 0, 1/8, 2/8 … ways of them. */
+/** The probability that a set of `ways` ways has evicted a line, after 0, 1/8, 2/8 … ways of other lines. */
 function oddsOfLoss(ways: number): Float64Array {
   const known = losses[ways];
   if (known !== undefined) return known;
-  // Beyond that hardly one in a thousand is left.
+  // Beyond this, fewer than about one line in a thousand survives.
   const far = Math.ceil(ways + 4 * Math.sqrt(ways) + 4);
   const found = Float64Array.from({ length: far * PARTS + 1 }, (_, part) => poissonTail(ways, part / PARTS));
   losses[ways] = found;
   return found;
 }
 
-/** On a straight line between parts; beyond them the last. */
+/** Interpolates linearly between the values, and is constant beyond the ends. */
 function at(values: Float64Array, parts: number): number {
   const last = values.length - 1;
   if (parts >= last) return values[last] as number;

@@ -1,4 +1,4 @@
-/** A report for people, 80 columns wide. Pure. */
+/** Formats the policy comparison as a table of 80 columns. Pure. */
 import type { Knowledge, Row } from './compare.ts';
 import { titleOf } from './scenarios.ts';
 
@@ -29,7 +29,7 @@ const COLUMNS = [
   },
 ] as const satisfies readonly {
   readonly head: string;
-  /** Negative: to the left. */
+  /** A negative width aligns the column to the left. */
   readonly width: number;
   readonly cell: (row: Row) => string;
 }[];

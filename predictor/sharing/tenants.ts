@@ -1,6 +1,4 @@
-/**
- * What policies are told of functions: the truth, or what predictors make of other input sizes that were benchmarked.
- */
+/** Builds the policies' information about functions: the true curves, or predictions from other input sizes. */
 import type { CurveSet, FunctionCurve } from '../dataset/types.ts';
 import { nearestNeighbour } from '../eval/baselines/nearest-neighbour.ts';
 import { originalFit } from '../eval/baselines/original-fit.ts';
@@ -17,9 +15,9 @@ import { fromSlowdown, type Workload, waitingAlone } from './workload.ts';
 
 type Told = Omit<Tenant, 'maxSlowdown'>;
 
-/** The original's formula on relative times: on seconds it gives nearly all functions one way. */
+/** The original Fsched's formula, on relative times. On seconds, it would give nearly every function one way. */
 const ORIGINAL = originalFit('original', 'relative');
-/** Others' predictors, whose ways are lent as they ask for them. */
+/** Other systems' predictors, whose requests are granted unchanged. */
 export const ASKING = [ORIGINAL, nearestNeighbour];
 
 export function truthfully(workload: Workload): Told {
@@ -29,8 +27,8 @@ export function truthfully(workload: Workload): Told {
 }
 
 /**
- * Of all curves that a split asks about. Each was benchmarked at another size, by chance, and at about half of that if
- * there is one, as nodes do it; at its own where it has no other.
+ * Predicts all test curves of a split. The evidence for each is a benchmark at another random size and, as on real
+ * nodes, at about half of that size if there is one. A function with a single size is benchmarked at that size.
  */
 export async function predicted(
   { train, asked }: Split,

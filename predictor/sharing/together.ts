@@ -1,10 +1,10 @@
 /**
- * What functions cost each other that share ways. Each takes room as fast as it brings in lines, from an empty class to a
- * full one (see `slowdownsWithin`, which follows them in small steps and at their true speeds). Pure.
+ * Estimates the cost of functions that share ways. Starting from an empty partition, each gains capacity in proportion
+ * to its insertion rate. The research code's `slowdownsWithin` is the slower, more exact model. Pure.
  */
 import { type Appetite, appetiteOf, type Believed, roomOf, STEPS } from './appetite.ts';
 
-/** Of all together, with 1..`ways` ways that they share. */
+/** The total cost of the members when they share 1..`ways` ways. */
 export function costsTogether(members: readonly Appetite[], ways: number): ArrayLike<number> {
   const [first] = members;
   if (members.length === 1 && first !== undefined) return first.alone;
@@ -17,7 +17,7 @@ export function costsTogether(members: readonly Appetite[], ways: number): Array
   return costs;
 }
 
-/** What one function is believed to be, and how much it streams (see `waitingShare`). */
+/** A function's predicted curve, and how much it streams (see `waitingShare`). */
 export interface Known {
   readonly believed: Believed;
   /** @default 0 */
@@ -25,8 +25,8 @@ export interface Known {
 }
 
 /**
- * What all get done together while they share `ways` ways, of what each would with the whole cache to itself. A division
- * into classes gets no less done, or there is none.
+ * The total throughput of the members when they share `ways` ways, in units of one function with the whole cache. It
+ * is a lower bound, because the ways are partitioned only if that does at least as well.
  */
 export function progressTogether(members: readonly Known[], ways: number): number {
   if (members.length === 0 || ways < 1) return 0;
@@ -41,7 +41,7 @@ export function progressTogether(members: readonly Known[], ways: number): numbe
 
 const appetites = new WeakMap<Believed, Map<number, Appetite>>();
 
-/** By the slowdown alone. What is believed is never changed: what was made of it stays true. */
+/** The utility curve from the slowdown alone. Predictions are immutable, so it is cached by identity. */
 function appetiteFor({ believed, waiting = 0 }: Known): Appetite {
   const known = appetites.get(believed) ?? new Map<number, Appetite>();
   appetites.set(believed, known);
@@ -50,7 +50,7 @@ function appetiteFor({ believed, waiting = 0 }: Known): Appetite {
   return found;
 }
 
-/** Tells what room each has with 1..`ways` ways, in steps. */
+/** For each of 1..`ways` ways, passes every member's effective capacity, in steps, to the callback. */
 function fill(
   members: readonly Appetite[],
   ways: number,
@@ -73,7 +73,7 @@ function fill(
   }
 }
 
-/** On a straight line between steps. */
+/** Interpolates linearly between steps. */
 function at(costs: Float64Array, step: number): number {
   const below = Math.floor(step);
   const from = costs[below] as number;

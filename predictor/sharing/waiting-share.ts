@@ -1,12 +1,11 @@
-/** How much a function streams. Pure. */
+/** Estimates how much a function streams through memory. Pure. */
 import { chooseWitnesses } from '../model/witnesses.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**
- * Share of its time that a function waits for memory although it has the whole cache, for lines that a larger one
- * would have kept: what its curve doesn't tell, and what drives others out of a cache that they share. By the nearest
- * input size that was measured, as if the working set grew as the input does. 0 where nothing is known of larger
- * caches.
+ * The fraction of its time that a function stalls, even with the whole cache, on lines that a larger cache would hold.
+ * Its slowdown curve does not show this, but these misses evict other functions' lines from a shared cache. The
+ * estimate uses the nearest measured input size and assumes linear growth. It is 0 without data on larger caches.
  */
 export function waitingShare(
   known: readonly MeasuredCurve[],

@@ -1,6 +1,6 @@
 /**
- * A function at one input size as a last-level cache sees it. Times are told in those with the whole cache to itself.
- * Pure.
+ * A function at one input size, as the last-level cache sees it. Times are relative to running alone with the whole
+ * cache. Pure.
  */
 import { estimate } from '../cachegrind.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
@@ -11,27 +11,27 @@ import type { CacheGeometry } from '../types.ts';
 import { roomOf } from './appetite.ts';
 
 export interface Workload {
-  /** Slowdown with 1..all ways to itself. */
+  /** The slowdown with 1..all dedicated ways. */
   readonly alone: readonly number[];
-  /** What it takes without any wait for memory. */
+  /** The time without any memory stalls. */
   readonly busy: number;
   /**
-   * What it waits besides, if 0, 1/8, 2/8 … ways of the lines that it used last are there, wherever they lie: twice as
-   * far as the cache goes. So fast it brings in others.
+   * The stall time if 0, 1/8, 2/8 … ways of its most recently used lines are cached, up to twice the cache size. It is
+   * proportional to the rate at which the function inserts lines.
    */
   readonly waiting: Float64Array;
 }
 
-/** Parts of a way that are told apart. */
+/** The resolution of the model, in steps per way. */
 export const PARTS = 8;
 
-/** With 0..all ways to itself: its misses, as the time that it waits for them. */
+/** The stall time, which stands for the misses, with 0..all dedicated ways. */
 export const waitingAlone = ({ alone, busy, waiting }: Workload): number[] => [
   waiting[0] ?? 0,
   ...alone.map((slowdown) => slowdown - busy),
 ];
 
-/** From all that was counted. */
+/** Builds a workload from the raw counts of an execution. */
 export function fromCounts(execution: CountedExecution, { ways, wayBytes }: CacheGeometry): Workload {
   const { instructions, codeMisses, dataMisses } = execution;
   const busy = estimate([{ iRefs: instructions, l1Misses: codeMisses + dataMisses, llMisses: 0 }]).seconds;
@@ -48,14 +48,14 @@ export function fromCounts(execution: CountedExecution, { ways, wayBytes }: Cach
   };
 }
 
-/** Nobody brings in nothing. */
+/** Every function inserts at least some lines. */
 const LEAST_WAITING = 1e-3;
 
 /**
- * From a curve alone, which tells what a function waits by the room that it has (see `roomOf`). Without any it does as
- * if the curve went on from two ways over one.
- * @param alone slowdown with 1, 2, … ways
- * @param streaming share of its time that it waits although it has the whole cache
+ * Builds a workload from a slowdown curve, by mapping way counts to effective capacity. The value at zero ways is
+ * extrapolated from those at one and two.
+ * @param alone the slowdown with 1, 2, … ways
+ * @param streaming the fraction of its time that it stalls even with the whole cache
  */
 export function fromSlowdown(alone: readonly number[], streaming: number): Workload {
   const [one = 1, two = one] = alone;
@@ -64,9 +64,7 @@ export function fromSlowdown(alone: readonly number[], streaming: number): Workl
   return { alone, busy: 1 - streaming - LEAST_WAITING, waiting };
 }
 
-/**
- * From measured times: a function that streams can't be told from one that computes, but by what larger caches give.
- */
+/** Builds a workload from measured times. Only points beyond the cache distinguish streaming from computation. */
 export function fromTimes({ points, beyond = [] }: FunctionCurve, { ways }: CacheGeometry): Workload {
   const times = points.map((point) => ({ ways: point.ways, level: point.seconds }));
   const full = levelAt(times, ways);

@@ -2,5 +2,5 @@ import { allOf } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { NONE } from '../sampling.ts';
 
-/** No partitions: each function has the whole cache. */
+/** The baseline without partitions, in which each function gets the whole cache. */
 export const alwaysFull = untrained('always full', NONE, ({ geometry }) => allOf(geometry));

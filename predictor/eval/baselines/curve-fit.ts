@@ -1,8 +1,8 @@
 /**
- * The first predictor: the original Fsched's curve `a + b / (1 + sqrt(ways - 1))`, fitted to *relative*
- * slowdown instead of seconds, so that a function of a millisecond is treated like one of a minute.
- * Known sizes answer for themselves (`BENCHMARKED`), unknown ones borrow the nearest in ratio (`ASSISTED`). Of two
- * profiles of one size the one that saw the cache is believed.
+ * A baseline that fits the original Fsched's curve `a + b / (1 + sqrt(ways - 1))` to relative slowdown instead of
+ * seconds, so that short and long functions are treated alike. A measured size uses its own curve (`BENCHMARKED`), and
+ * any other uses that of the nearest size by ratio (`ASSISTED`). Of two profiles of one size, the cache-aware one
+ * wins.
  */
 import { mean } from '../../../protocols/schema/statistics.ts';
 import {
@@ -16,24 +16,24 @@ import {
 } from '../../types.ts';
 
 interface Point {
-  /** In ways of the target's size; may be fractional. */
+  /** In ways of the target cache, so it may be fractional. */
   readonly ways: number;
   readonly seconds: number;
 }
 
-/** No clock tells less, and ratios of less overflow. */
+/** Smaller times are below any clock's resolution, and their ratios could overflow. */
 const LEAST_SECONDS = 1e-9;
 
 const shape = (ways: number): number => 1 / (1 + Math.sqrt(Math.max(ways, 1) - 1));
 
 /**
- * A benchmark, or runs in held ways: times of other runs say nothing of cache, and must not stand in for a benchmark.
- * Without a second number of ways a curve of runs has no slope.
+ * Accepts benchmarks, and runs with enforced ways at two or more way counts, which give a slope. The times of other
+ * runs carry no information about the cache.
  */
 const isUsable = ({ origin = 'benchmark', profiler, points }: MeasuredCurve): boolean =>
   origin === 'benchmark' || (profiler === 'run' && points.length > 1);
 
-/** Positive, finite means of the samples; ways converted through bytes, so that a profile serves another machine. */
+/** Averages the positive, finite samples. Ways are converted through bytes, so that a profile fits other machines. */
 function usablePoints(curve: MeasuredCurve, geometry: CacheGeometry): Point[] {
   return curve.points
     .map(({ ways, seconds }) => ({
@@ -44,7 +44,9 @@ function usablePoints(curve: MeasuredCurve, geometry: CacheGeometry): Point[] {
     .sort((left, right) => left.ways - right.ways);
 }
 
-/** Least squares of `a + b * shape(ways)` over times divided by that at the most ways; `b` is never negative. */
+/**
+ * Fits `a + b * shape(ways)` by least squares to the times, relative to that with the most ways. `b` is at least 0.
+ */
 function fitCurve(points: readonly Point[]): { readonly a: number; readonly b: number } {
   const full = points.at(-1)?.seconds ?? 1;
   const xs = points.map((point) => shape(point.ways));
@@ -100,7 +102,7 @@ export class CurveFitPredictor implements Predictor {
       mode: same ? 'BENCHMARKED' : 'ASSISTED',
       slowdown: slowdownOf(best.points, geometry),
       quantiles: [],
-      // Linear in the input size, for want of anything better; it is shown, and decides nothing.
+      // Assumed to be linear in the input size. It is only displayed, and affects no decision.
       fullCacheSeconds: longest.seconds * (same ? 1 : (inputSize + 1) / (best.curve.inputSize + 1)),
     };
   }

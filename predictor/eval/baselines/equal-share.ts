@@ -2,10 +2,10 @@ import { allOf } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { NONE } from '../sampling.ts';
 
-/** Functions that run on one cache at a time: a node of the cluster has about four ways a CPU that runs something. */
+/** The assumed number of functions that share one cache: a node has about four ways per busy CPU. */
 const TENANTS = 4;
 
-/** The cache cut into equal parts, whatever runs. */
+/** Gives every function the same fixed share of the cache. */
 export const equalShare = untrained('equal share', NONE, ({ geometry }) => ({
   ...allOf(geometry),
   ways: Math.max(1, Math.floor(geometry.ways / TENANTS)),

@@ -3,7 +3,7 @@ import { allOf, interpolated, nearestFirst } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** Straight lines between measured points; at an input size that is unknown the curve of the nearest, unchanged. */
+/** Interpolates linearly between measured points. An unmeasured input size gets the curve of the nearest one. */
 export const interpolation = untrained('interpolation', ADAPTIVE, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);
   if (nearest === undefined) return allOf(geometry);

@@ -3,8 +3,8 @@ import { untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
 /**
- * CASY (CCGrid 2022): one model a function, which gives the label of the benchmarked input size that is nearest. The
- * label is the fewest ways measured within 5 % of the full cache.
+ * CASY (CCGrid 2022): one model per function, which returns the label of the nearest benchmarked input size. The label
+ * is the fewest measured ways within 5 % of the time with the full cache.
  */
 export const nearestNeighbour = untrained('CASY 1-NN', ADAPTIVE, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry, byDifference);

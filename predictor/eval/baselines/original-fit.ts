@@ -1,8 +1,8 @@
 /**
- * The original Fsched's predictor, without its bugs. It knows functions by `time = a + b / (1 + sqrt(ways - 1))`,
- * fitted to each of their input sizes. A benchmarked task is taken for the known curve with the smallest squared error.
- * At an input size that was not benchmarked it takes the nearest size of that function, scaled by the ratio of the
- * sizes. The ways are where the slope of the curve reaches the generosity.
+ * The original Fsched's predictor, without its bugs. It fits `time = a + b / (1 + sqrt(ways - 1))` to each training
+ * function and input size, and matches a benchmarked task to the curve with the smallest squared error. For another
+ * input size it uses that function's nearest size, scaled by the ratio of the sizes. It chooses the ways at which the
+ * curve's slope reaches the generosity.
  */
 import { mean } from '../../../protocols/schema/statistics.ts';
 import type { CurveSet, FunctionCurve } from '../../dataset/types.ts';
@@ -11,7 +11,7 @@ import { allOf, byDifference, clamped, type Evidence, nearestFirst } from '../ev
 import type { Answer, Method, Question } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** With twenty free ways in the cluster, or less: time per way. */
+/** The generosity, in time per way, with twenty or fewer free ways in the cluster. */
 const GENEROSITY = -0.1;
 
 interface Formula {
@@ -25,8 +25,8 @@ interface Known extends Formula {
 }
 
 /**
- * @param unit of time: the original has `seconds`, with which short functions get one way whatever they need;
- * `relative` to the time with the most ways is what it might have meant
+ * @param unit the unit of time. The original uses `seconds`, so short functions always get one way. `relative` divides
+ * by the time with the most ways, which is probably what it intended.
  */
 export function originalFit(name: string, unit: 'seconds' | 'relative'): Method {
   return {
@@ -69,7 +69,7 @@ function answerOf(formula: Formula, geometry: CacheGeometry): Answer {
   return { slowdown, quantiles: [], ways: waysAt(formula, geometry) };
 }
 
-/** Where the slope, which flattens with more ways, reaches the generosity, to the nearest whole number. */
+/** The way count, rounded, at which the flattening slope reaches the generosity. */
 function waysAt({ b }: Formula, geometry: CacheGeometry): number {
   const slope = (ways: number): number => {
     const root = Math.sqrt(ways - 1);
@@ -98,7 +98,7 @@ function fitAll({ curves, geometry }: CurveSet, wayBytes: number, unit: string):
   });
 }
 
-/** Least squares; more cache never costs time. */
+/** A least-squares fit, constrained so that more cache never increases the time. */
 function fit(points: Evidence['points']): Formula {
   const meanX = mean(points.map(({ ways }) => shape(ways)));
   const meanY = mean(points.map(({ seconds }) => seconds));
@@ -119,7 +119,7 @@ function relative(points: Evidence['points']): Evidence['points'] {
 const squaredError = (formula: Formula, points: Evidence['points']): number =>
   points.reduce((sum, { ways, seconds }) => sum + (timeAt(formula, ways) - seconds) ** 2, 0);
 
-/** Null of none. */
+/** Returns the element with the least cost, or null for an empty list. */
 function least<T>(from: readonly T[], cost: (each: T) => number): T | null {
   let best: { readonly each: T; readonly cost: number } | null = null;
   for (const each of from) {

@@ -4,7 +4,7 @@ import { allOf } from '../evidence.ts';
 import { type Method, untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** A predictor of the product that learns nothing beforehand, with the product's benchmark and choice. */
+/** Wraps an untrained predictor as a method, with the product's benchmark and choice of ways. */
 export function fromPredictor(predictor: Predictor): Method {
   return untrained(predictor.info().name, ADAPTIVE, ({ known, inputSize, geometry }) => {
     const prediction = predictor.predict(known, inputSize, geometry);

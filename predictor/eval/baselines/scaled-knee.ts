@@ -3,10 +3,7 @@ import { allOf, clamped, interpolated, nearestFirst } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/**
- * The knee of the nearest benchmarked size, times the ratio of the sizes: as if every working set grew as its input
- * does.
- */
+/** Scales the knee of the nearest benchmarked size by the ratio of the sizes, as if working sets grew linearly. */
 export const scaledKnee = untrained('scaled knee', ADAPTIVE, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);
   if (nearest === undefined) return allOf(geometry);

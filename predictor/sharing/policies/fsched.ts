@@ -1,6 +1,6 @@
 /**
- * What the master and the nodes do, by the functions that they do it with. Each function gets the ways that are chosen
- * for it, for itself, as long as there are enough. Then all of a cache divide it.
+ * fsched's own policy, built from the production code of the master and the nodes. Each function gets its chosen ways
+ * as a dedicated partition while there are enough. Otherwise, `divideWays` divides the cache among all its functions.
  */
 import { chooseWays } from '../../choose-ways.ts';
 import { type Demand, divideWays } from '../divide-ways.ts';
@@ -40,7 +40,7 @@ export const FSCHED: Policy = {
   },
 };
 
-/** Where fewest ways stay free; where it fits nowhere, where all together get most done. */
+/** Picks the best-fitting cache or, if the function fits nowhere, the one where total throughput gains most. */
 function host<T extends readonly { readonly asking: Asking }[]>(
   open: readonly T[],
   asking: Asking,

@@ -1,6 +1,6 @@
 /**
- * KPart (El-Sayed and others, HPCA 2018): functions whose misses grow least by sharing are put together, two and two,
- * and ways are divided among the clusters. Pure.
+ * KPart (El-Sayed et al., HPCA 2018): repeatedly merges the two clusters whose misses grow least when they share, and
+ * divides the ways among the clusters. Pure.
  */
 import { type Policy, type Tenant, throughputOf } from '../policy.ts';
 import type { Division } from '../shared-cache.ts';
@@ -9,11 +9,11 @@ import { lookAhead } from './look-ahead.ts';
 
 export interface Cluster {
   readonly members: readonly number[];
-  /** Misses a second of all its members, with 0 to all ways. */
+  /** The total misses per second of its members, with 0 to all ways. */
   readonly misses: readonly number[];
 }
 
-/** Of all numbers of clusters, that with the highest throughput by its own estimate. */
+/** Picks the number of clusters with the highest estimated throughput. */
 export const KPART: Policy = {
   name: 'KPart',
   divide: (tenants, { ways, classes }) => {
@@ -36,7 +36,7 @@ export function divideAmong(clusters: readonly Cluster[], ways: number): Divisio
   return clusters.map(({ members }, i) => ({ members, ways: shares[i] ?? 1 }));
 }
 
-/** From a cluster for each function to one for all. */
+/** Yields each clustering, from one cluster per function to a single cluster. */
 export function* clusterings(tenants: readonly Pick<Tenant, 'workload'>[]): Generator<readonly Cluster[]> {
   let clusters: Cluster[] = tenants.map(({ workload }, member) => ({
     members: [member],
@@ -66,7 +66,7 @@ export function* clusterings(tenants: readonly Pick<Tenant, 'workload'>[]): Gene
   }
 }
 
-/** The area between their misses where they share and where they are kept apart. */
+/** The area between two clusters' combined miss curves when they share and when they are partitioned. */
 function distanceOf(one: readonly number[], other: readonly number[]): number {
   const together = shared(one, other);
   const apart = together.map((_, ways) =>
@@ -75,7 +75,10 @@ function distanceOf(one: readonly number[], other: readonly number[]): number {
   return together.reduce((sum, misses, ways) => sum + Math.abs(misses - (apart[ways] ?? 0)), 0);
 }
 
-/** Misses of both in the same ways, which each takes as fast as it misses (as Whirlpool has it, ASPLOS 2016). */
+/**
+ * The combined miss curve when both share ways, each filling them in proportion to its misses (Whirlpool, ASPLOS
+ * 2016).
+ */
 function shared(one: readonly number[], other: readonly number[]): number[] {
   let [first, second] = [0, 0];
   return one.map((_, ways) => {

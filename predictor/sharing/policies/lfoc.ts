@@ -1,6 +1,6 @@
 /**
- * LFOC (Garcia-Garcia and others, ICPP 2019): functions that only stream are shut into one or two ways, those that
- * need little cache join them, and those that gain from cache get a class of service each. Pure.
+ * LFOC (Garcia-Garcia et al., ICPP 2019): streaming functions are confined to one or two ways, functions that need
+ * little cache join them, and each cache-sensitive function gets its own class of service. Pure.
  */
 import type { Policy, Tenant } from '../policy.ts';
 import type { Class } from '../shared-cache.ts';
@@ -8,14 +8,14 @@ import { waitingAlone } from '../workload.ts';
 import { clusterings, divideAmong } from './kpart.ts';
 import { lookAhead } from './look-ahead.ts';
 
-/** With one way it is slower than that: it is sensitive. */
+/** A function is sensitive if its slowdown with one way exceeds this. */
 const SENSITIVE = 1.05;
-/** Of its time a function that streams waits for memory, even with the whole cache: for misses of 100 cycles each. */
+/** A function is streaming if it stalls for this fraction of its time with the whole cache, at 100 cycles per miss. */
 const STREAMING = 0.1;
-/** Functions that stream in one way, and the most ways for them. */
+/** The number of streaming functions per way, and the most ways for all of them. */
 const STREAMS_A_WAY = 5;
 const MOST_STREAMING_WAYS = 2;
-/** Functions that need little cache, for each stream that there were still room for. */
+/** The number of light functions that fit in each unused slot for a streaming function. */
 const LIGHT_FOR_STREAM = 2;
 
 type Kind = 'sensitive' | 'streaming' | 'light';
@@ -50,9 +50,7 @@ function kindOf({ workload }: Tenant): Kind {
   return (waitingAlone(workload).at(-1) ?? 0) >= STREAMING ? 'streaming' : 'light';
 }
 
-/**
- * A class each, by the slowdowns that these ways save; where there are too few classes clusters as KPart makes them.
- */
+/** Gives each function its own class, sized by its slowdowns. With too few classes, it clusters them as KPart does. */
 function apart(
   tenants: readonly Tenant[],
   members: readonly number[],

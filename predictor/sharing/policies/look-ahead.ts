@@ -1,8 +1,8 @@
 /**
- * The lookahead algorithm of UCP (Qureshi and Patt, MICRO 2006): each step goes to who saves most for each
- * of as many further ways as it takes. Pure.
- * @param costs by function, then by ways from 1
- * @param ways at least one for each function
+ * UCP's lookahead algorithm (Qureshi and Patt, MICRO 2006). Each step gives a block of ways to the function that saves
+ * most per way, considering blocks of every size. Pure.
+ * @param costs indexed by function, and then by way count from 1
+ * @param ways at least one per function
  */
 export function lookAhead(costs: readonly (readonly number[])[], ways: number): number[] {
   const shares = costs.map(() => 1);
@@ -20,7 +20,7 @@ export function lookAhead(costs: readonly (readonly number[])[], ways: number): 
     shares[best.index] = (shares[best.index] ?? 0) + best.more;
     left -= best.more;
   }
-  // Nobody gains: what is left is dealt out evenly.
+  // No function gains from the remaining ways, so distribute them evenly.
   for (let i = 0; left > 0; i = (i + 1) % shares.length, left -= 1) shares[i] = (shares[i] ?? 0) + 1;
   return shares;
 }

@@ -1,18 +1,17 @@
-/** The best that is found by who knows the true curves. Pure. */
+/** The best division that a local search finds with the true curves. Pure. */
 import type { Cache } from '../policy.ts';
 import { type Class, type Division, slowdownsWithin } from '../shared-cache.ts';
 import type { Workload } from '../workload.ts';
 
 export const ORACLE = 'oracle';
 
-/** Of rounding: less is no gain. */
+/** The rounding tolerance. A smaller improvement does not count. */
 const TIE = 1e-6;
 
 /**
- * From the best of all divisions that policies found it goes on, as long as all together get more done, by any single
- * change: a way or a function to another class of its cache, a function to a class of its own, two functions of two
- * caches that change places. No exhaustive search: for eight functions that would take 4,140 ways to group them, each
- * with all its ways to divide the cache.
+ * Hill-climbs from the best division that any policy found. A move shifts one way or one function to another class of
+ * its cache, gives a function its own class, or swaps two functions between caches. An exhaustive search is too slow:
+ * eight functions have 4,140 groupings, each with many divisions of the ways.
  */
 export function improve(mix: readonly Workload[], found: readonly Division[], { classes }: Cache): Division {
   const known = new Map<string, number>();
@@ -82,7 +81,7 @@ function* changes(division: Division, classes: number): Generator<Change> {
   }
 }
 
-/** Who was alone leaves its ways to the class that it joins. */
+/** If the function was alone in its class, its ways go to the class that it joins. */
 function moved(from: Class, to: Class, member: number): Division {
   const left = from.members.filter((each) => each !== member);
   const joined = { ...to, members: [...to.members, member] };

@@ -1,4 +1,4 @@
-/** Policies that look at no curve. Pure. */
+/** Policies that use no curves. Pure. */
 import type { Policy } from '../policy.ts';
 
 /** No partitions at all. */
@@ -7,7 +7,7 @@ export const SHARED: Policy = {
   divide: (tenants, { ways }) => [{ members: [...tenants.keys()], ways }],
 };
 
-/** As many equal parts as there are functions, or classes, whichever is fewer. */
+/** One equal partition per function, limited by the number of classes of service. */
 export const EQUAL: Policy = {
   name: 'equal shares',
   divide: (tenants, { ways, classes }) => {
@@ -20,9 +20,9 @@ export const EQUAL: Policy = {
 };
 
 /**
- * Each gets what the predictor of that name asks for, whoever else runs. When that is more than there is masks
- * overlap, and are laid so that each way has as much to bear (CASY's allocation; the original reserves nothing
- * either).
+ * Gives each function the ways that the named predictor requests, regardless of the others. If these exceed the cache,
+ * the masks overlap so that all ways are equally loaded. That is CASY's allocation; the original Fsched also reserves
+ * nothing.
  */
 export const asAsked = (name: string): Policy => ({
   name,

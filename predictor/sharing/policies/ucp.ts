@@ -3,8 +3,8 @@ import { waitingAlone } from '../workload.ts';
 import { lookAhead } from './look-ahead.ts';
 
 /**
- * Utility-based cache partitioning (Qureshi and Patt, MICRO 2006): the fewest misses a second of all together, with a
- * class of service for each, however few there are.
+ * Utility-based cache partitioning (Qureshi and Patt, MICRO 2006), which minimizes the total misses per second. Each
+ * function gets its own class of service, even if the hardware has fewer.
  */
 export const UCP: Policy = {
   name: 'UCP',
