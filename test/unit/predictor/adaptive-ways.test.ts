@@ -6,7 +6,7 @@ import { type AdaptiveOptions, nextWays, type SampledPoint } from '../../../pred
 type Curve = (ways: number) => number;
 const DETERMINISTIC: AdaptiveOptions = { deterministic: true };
 
-/** Executes until the curve is known. `order` lists the way counts of all executions. */
+/** Measures until the curve is resolved. `order` lists the way counts of all executions. */
 function explore(measure: Curve, ways: number, options: AdaptiveOptions) {
   const samples = new Map<number, number[]>();
   const order: number[] = [];
@@ -22,7 +22,7 @@ function explore(measure: Curve, ways: number, options: AdaptiveOptions) {
 
 const mean = (values: readonly number[]): number => values.reduce((sum, x) => sum + x, 0) / values.length;
 
-/** The largest error of straight lines through the points, as a share of the true time. */
+/** The largest relative error of linear interpolation between the points. */
 function errorOf(points: readonly SampledPoint[], truth: Curve, ways: number): number {
   const sorted = points.toSorted((a, b) => a.ways - b.ways);
   let worst = 0;
@@ -65,7 +65,7 @@ const CURVES: Readonly<Record<string, (ways: number) => Curve>> = {
   'a ramp between flats': (n) => (w) => (w < n / 4 ? 2.5 : w < n / 2 ? 2.5 - (6 * (w - n / 4)) / n : 1),
 };
 
-/** Curves that never rise, as more cache never hurts. */
+/** Generates non-increasing curves. */
 const falling = fc.integer({ min: 1, max: 32 }).chain((ways) =>
   fc
     .array(fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, fc.double({ min: 0, max: 1, noNaN: true })), {

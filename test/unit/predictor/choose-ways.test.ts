@@ -4,14 +4,14 @@ import fc from 'fast-check';
 import { chooseWays, generosity, quantileCurve } from '../../../predictor/choose-ways.ts';
 
 const sure = (slowdown: readonly number[]) => ({ slowdown, quantiles: [] });
-/** A straight fall to 1 at all ways. */
+/** A linear fall to 1 at all ways. */
 const slope = (from: number, ways = 16): number[] =>
   Array.from({ length: ways }, (_, i) => 1 + ((from - 1) * (ways - 1 - i)) / (ways - 1));
 const cliff = (at: number, height: number, ways = 16): number[] =>
   Array.from({ length: ways }, (_, i) => (i + 1 < at ? height : 1));
 
 describe('with a system reserve', () => {
-  /** 1 % slower for each way that it lacks. */
+  /** Each missing way makes it 1 % slower. */
   const falling = Array.from({ length: 14 }, (_, i) => 1.01 ** (13 - i));
 
   test('a falling curve gets the ways that meet the target on the physical cache', () => {
@@ -42,7 +42,7 @@ describe('chooseWays', () => {
     assert.equal(chooseWays(sure([2])).ways, 1);
   });
 
-  /** Thresholds of 1.05 and 2; how likely 1.05 is exceeded, by ways, and half as likely 2. */
+  /** A prediction from the probabilities of exceeding 1.05, by way count. Exceeding 2 is half as likely. */
   const unsure = (...risks: number[]) => ({
     slowdown: risks.map((risk) => 1 + risk),
     quantiles: [],
@@ -51,7 +51,7 @@ describe('chooseWays', () => {
 
   test('weighs what a way costs against the risk that it takes away', () => {
     assert.equal(chooseWays(unsure(0.5, 0.4, 0.01, 0)).ways, 3);
-    // A quarter of the cache is worth a tenth of the risk that it takes away.
+    // A small risk is not worth another quarter of the cache.
     assert.equal(chooseWays(unsure(0.05, 0.05, 0.05, 0)).ways, 1);
     assert.equal(chooseWays(unsure(0.6, 0.6, 0.6, 0)).ways, 4);
     assert.equal(chooseWays(unsure(0.2, 0.2, 0, 0), { risk: 1.1 }).ways, 1);
@@ -77,10 +77,10 @@ describe('chooseWays', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
-    // A step behind a flat is worth its way there.
+    // A drop after a flat part is worth the ways up to it, if it pays for all of them.
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.013 }).ways, 4);
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.014 }).ways, 1);
-    // But the flat behind a step is worth nothing, however well the step paid.
+    // The flat part after a drop is worth nothing, however steep the drop was.
     assert.equal(chooseWays(sure([1.04, 1, 1, 1, 1, 1]), { price: -0.01 }).ways, 2);
   });
 

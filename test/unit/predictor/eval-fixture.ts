@@ -9,7 +9,7 @@ import { ADAPTIVE } from '../../../predictor/eval/sampling.ts';
 import type { Scenario } from '../../../predictor/eval/scenarios.ts';
 
 export const GEOMETRY = { ways: 16, wayBytes: 128 * 1024 };
-/** Those that are dear to train take a minute for each time. */
+/** The methods that train quickly. The others take a minute per training. */
 export const LIGHT = METHODS.filter(({ training }) => training !== 'heavy');
 export const BENCHMARKED_ALL: Scenario = { mode: 'benchmarked', points: 'all' };
 

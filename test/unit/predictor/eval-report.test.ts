@@ -277,7 +277,7 @@ describe('npm run predictor:eval', () => {
 
   function run(...args: string[]) {
     const main = join(import.meta.dirname, '../../../predictor/eval/main.ts');
-    // The learned model is left out: it would be trained for a minute.
+    // Leave out the neural model, which would train for a minute.
     const light = args.includes('--methods') ? [] : ['--methods', LIGHT.map(({ name }) => name).join()];
     const all = [main, ...args, ...light];
     return spawnSync(process.execPath, all, { encoding: 'utf8' });

@@ -32,10 +32,10 @@ const PICTURE: ExplainedPicture = {
   maxSlowdown: 1.05,
 };
 
-/** What a number that was never computed looks like. */
+/** Matches the text of a missing or invalid number. */
 const NO_NUMBER = /NaN|Infinity|undefined|null/;
 
-/** Enough of a parser to see that it is XML. */
+/** A minimal check that the text is well-formed XML. */
 function assertWellFormed(xml: string): void {
   const open: string[] = [];
   const text = xml.replace(/<style>[\s\S]*?<\/style>/, '');
@@ -96,7 +96,7 @@ describe('an explanation as SVG', () => {
 
   test('whatever is drawn is well-formed', () => {
     const curve = fc.array(fc.double({ min: 1, max: 1e6, noNaN: true }), { maxLength: 40 });
-    // People may call something null; what is computed may not be.
+    // User text may contain "null", which would trigger the check for invalid numbers.
     const text = (maxLength: number) =>
       fc.string({ unit: 'binary', maxLength }).filter((words) => !NO_NUMBER.test(words));
     const arbitrary = fc.record({

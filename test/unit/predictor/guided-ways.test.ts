@@ -11,7 +11,7 @@ const believed = (risks: readonly number[]) => ({
 
 describe('guidedWays', () => {
   test('asks where the answer is worth most', () => {
-    // Very likely a cliff at 4: whether 4 will do is the question.
+    // A cliff at 4 ways is very likely, so the open question is whether 4 are enough.
     const risks = [0.97, 0.97, 0.97, 0.04, 0.03, 0.03, 0.02, 0.02, 0.02, 0.01, 0.01, 0];
     assert.equal(guidedWays(believed(risks), new Set([12]), { executionsLeft: 1 }), 4);
   });

@@ -17,7 +17,7 @@ import { profileSvg } from '../../../predictor/onepass/profile-svg.ts';
 
 const KIB = 1024;
 
-/** A program that goes through so much memory again and again. */
+/** The counts of a program that scans `kib` KiB of memory repeatedly. */
 function sweepOf(kib: number, rounds: number, changes: Partial<ProcessCounts> = {}): ProcessCounts {
   const lines = kib * 16;
   const bucket = Array.from({ length: 240 }, (_, i) => i).findLast((i) => distanceOf(i) <= lines) ?? 0;
@@ -49,7 +49,7 @@ describe('counts of one pass', () => {
     const counts = sweepOf(1000, 11);
     assert.equal(missesOfSize(counts, 2000 * KIB), 16_000);
     assert.equal(missesOfSize(counts, 500 * KIB), 11 * 16_000);
-    // Where pages lie by chance there are misses in a cache that would just hold it, and few in one that is far larger.
+    // With random page placement, a cache that just fits the data still misses, and a far larger one rarely does.
     const spread = [8, 10, 16].map((ways) => expectedMisses(counts, { ways, wayBytes: 128 * KIB }) / 16_000);
     assert.ok((spread[0] ?? 0) > 3 && (spread[1] ?? 0) > 1.5 && (spread[2] ?? 9) < 1.2, String(spread));
   });

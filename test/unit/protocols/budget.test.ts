@@ -4,7 +4,7 @@ import { ByteBudget } from '../../../protocols/wire/budget.ts';
 import { StreamReader } from '../../../protocols/wire/reader.ts';
 import { FakeStream } from '../../support/fake-stream.ts';
 
-/** A frame that says 8 MiB, and never ends. */
+/** The start of a frame that announces 8 MiB and is never completed. */
 const half = Buffer.concat([Uint8Array.of(0x80, 0x80, 0x80, 0x04), new Uint8Array(1024 * 1024)]);
 
 test('frames that never end are held up to a bound over all streams, and what is over it loses its stream', async () => {

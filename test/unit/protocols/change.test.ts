@@ -1,4 +1,4 @@
-/** Rule 1 of changes, held to what it said when it was frozen: the tables of every node rest on it. */
+/** Pins the results of the frozen rule 1 for detecting changes, on which every node's replicated state depends. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Change, changeOf, joinChanges } from '../../../protocols/schema/change.ts';

@@ -1,7 +1,4 @@
-/**
- * Properties of what crosses the wire and lies in the log; a failure prints the seed and path that replay it
- * (fast-check).
- */
+/** Property tests of the wire and log encodings. On a failure, fast-check prints the seed and path that replay it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encode as encodeCbor } from 'cborg';
@@ -92,7 +89,7 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
   });
 }
 
-/** Undefined when the bytes are refused as malformed; nothing else may come of them. */
+/** Returns undefined if the bytes are refused as malformed. Any other error fails the test. */
 function decoded(schema: TSchema, bytes: Uint8Array): unknown {
   try {
     return decode(schema, bytes);
@@ -102,7 +99,7 @@ function decoded(schema: TSchema, bytes: Uint8Array): unknown {
   }
 }
 
-/** A flipped byte, a cut, an insertion, a piece put twice, a length that promises gigabytes, or mere nonsense. */
+/** Mutations: a changed byte, a truncation, an insertion, a repeated part, a huge length, or random bytes. */
 const place = fc.nat({ max: 0xffff });
 const mutation: fc.Arbitrary<(frame: Uint8Array) => Uint8Array> = fc.oneof(
   fc.tuple(place, fc.nat({ max: 255 })).map(([at, byte]) => (frame: Uint8Array) => {
@@ -244,10 +241,10 @@ test('a result of before users of runs, filters of calls, use and preparation we
   assert.deepEqual(plain(decodeCommand(encodeCommand(old))), plain(old));
 });
 
-/** Buffers and arrays of bytes compare by their bytes. */
+/** Normalizes a value so that Buffers and Uint8Arrays compare by content. */
 function plain(value: unknown): unknown {
   return JSON.parse(
-    // A Buffer has become its own JSON already when the function is given it.
+    // Read the original from `this`, because JSON.stringify has already converted a Buffer in `item`.
     JSON.stringify(value, function (this: Record<string, unknown>, key, item) {
       const whole = this[key];
       return whole instanceof Uint8Array ? Buffer.from(whole).toString('hex') : item;

@@ -40,7 +40,7 @@ const BEARER = joinCredential(TOKEN);
 const PARTIES: ProofParties = { dialler: 'D', answerer: 'A', purpose: 'join', about: new Uint8Array(32) };
 const judge = async (right: boolean) => (right ? null : ('WRONG_TOKEN' as const));
 
-/** Of a member whose cluster has this token. */
+/** The credential lookup of a member whose cluster has this token. */
 const knows =
   (token: string, refusal: Known['refusal'] = null): LookUp =>
   ({ type, id }) =>
@@ -51,7 +51,7 @@ async function answer(stream: Stream, lookUp: LookUp, ends: Partial<ProofParties
   return proveAsAnswerer(stream, reader, await readHello(reader), lookUp, { ...PARTIES, ...ends }, judge);
 }
 
-/** Runs both halves against each other: what either end is told. */
+/** Runs both sides of the proof, and returns the refusal that each one sees, or null. */
 async function proof(
   dialler: { readonly token?: string; readonly parties?: Partial<ProofParties> },
   answerer: { readonly lookUp?: LookUp; readonly parties?: Partial<ProofParties> } = {},
@@ -89,7 +89,7 @@ for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
     const lookUp = knows(TOKEN, code);
     assert.deepEqual(await proof({}, { lookUp }), [code, code]);
     assert.deepEqual(await proof({ token: WRONG }, { lookUp }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
-    // The id is no secret: whoever only names it learns no more than from one that nobody knows.
+    // The id is not secret, so naming it without a valid proof must reveal no more than naming an unknown id.
     const named: LookUp = () => ({ key: joinKey(TOKEN), refusal: code });
     assert.deepEqual(await proof({ token: WRONG }, { lookUp: named }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
   });
@@ -155,7 +155,7 @@ test('whoever knows all that members know of a token can not prove it', () => {
   assert.ok(isProof(key, PARTIES, { ...nonces, signature: signatureOf(BEARER, transcript) }));
 });
 
-/** The dialler's half by hand. */
+/** Sends the dialler's hello by hand. */
 async function hello(stream: Stream, nonce: Uint8Array) {
   const { purpose, about } = PARTIES;
   await writeFrame(stream, encodeCbor({ nonce, purpose, about, bearer: BEARER.bearer }));
@@ -294,7 +294,7 @@ test('the request that follows is the one that was proved, of the same kind and 
       },
     );
     served.catch(() => near.abort(new Error('refused')));
-    // Another request than was proved is put in its place on the way out.
+    // Replace the proved request with another one in transit.
     const send = near.send.bind(near);
     near.send = (data) => {
       const bytes = data.subarray();

@@ -6,14 +6,14 @@ import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
 import type { MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
 import { curveOf, GEOMETRY } from './fixtures.ts';
 
-/** Loses half of its time with one way, and a 15th of that less with each more. */
+/** It is 50 % slower with one way, and the slowdown falls linearly to none with all ways. */
 const levelAt = (ways: number): number => 1 + (0.5 * (GEOMETRY.ways - ways)) / (GEOMETRY.ways - 1);
 const simulated: MeasuredCurve = {
   ...curveOf(100, () => 1),
   points: Array.from({ length: GEOMETRY.ways }, (_, i) => ({ ways: i + 1, seconds: [3 * levelAt(i + 1)] })),
 };
 
-/** Runs of a machine where the lack of cache costs so many times as much. */
+/** Runs on a machine where a miss costs `price` times the simulated cost. */
 const ran = (
   price: number,
   ways: readonly number[],

@@ -5,7 +5,7 @@ import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
 import { poissonTail, waysToTell } from '../../../../predictor/onepass/counts.ts';
 import { GEOMETRY } from './fixtures.ts';
 
-/** Of a program that sweeps over so many ways, and takes twice as long if all of that misses. */
+/** The time of a program that scans `swept` ways repeatedly, and takes twice as long if every access misses. */
 const timeOf = (swept: number) => (ways: number) => 1 + poissonTail(ways, swept);
 
 function known(time: (ways: number) => number, wayBytes = GEOMETRY.wayBytes, told = waysToTell(16, 128)) {
@@ -13,7 +13,7 @@ function known(time: (ways: number) => number, wayBytes = GEOMETRY.wayBytes, tol
   return KnownCurve.of({ inputSize: 1, profiler: 'cachegrind', wayBytes, points }, GEOMETRY) ?? assert.fail();
 }
 
-/** How far log slowdowns are, at worst, from those of a sweep over eight ways. */
+/** The largest difference from the log slowdowns of a scan over eight ways. */
 function errorOf(level: (ways: number) => number): number {
   const time = timeOf(8);
   return Math.max(

@@ -1,10 +1,10 @@
-/** Functions on paper with a working set that grows with the input size, and a small model that knows some of them. */
+/** Analytic functions whose working set grows with the input size, as fixtures for the model's tests. */
 import type { Family } from '../../../../predictor/model/examples.ts';
 import type { CacheGeometry, MeasuredCurve } from '../../../../predictor/types.ts';
 
 export const GEOMETRY: CacheGeometry = { ways: 16, wayBytes: 131_072 };
 
-/** Seconds with so many ways of a function that reads `bytes` again and again at random. */
+/** The time with `ways` ways of a function that repeatedly reads `bytes` bytes at random. */
 export function timeOf(bytes: number, ways: number, { wayBytes }: CacheGeometry, missCost = 2): number {
   const cached = Math.min(1, (ways * wayBytes) / bytes);
   return 0.02 * (1 + missCost * (1 - cached));
@@ -29,7 +29,7 @@ export function curveOf(
 
 const SIZES = [20_000, 50_000, 100_000, 200_000, 400_000];
 
-/** One family for each number of bytes that an element takes. */
+/** One family for each element size in bytes. */
 export function families(elementBytes: readonly number[]): Family[] {
   return elementBytes.map((bytes, i) => ({
     name: `function ${bytes}`,

@@ -5,7 +5,7 @@ import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
 import { curveOf, GEOMETRY } from './fixtures.ts';
 
 const ALL = GEOMETRY.ways;
-/** As one execution tells it: also of larger caches. */
+/** The way counts of a one-pass profile, which includes larger caches. */
 const WAYS = [...Array.from({ length: ALL }, (_, i) => i + 1), 20, 24, 32, 48, 64];
 const MIB = 2 ** 20;
 
@@ -32,7 +32,7 @@ describe('how a working set grows', () => {
   }
 
   test('the power that decides is that which fills the ways', () => {
-    // 8 ways hold 1 MiB; at twice the size 12 ways are full from the power 0.58 on, and 4 were too few before.
+    // 8 ways hold 1 MiB. At twice the size, 12 ways are full from the power 0.58 on, and 4 were already too few.
     const powers = decidingPowers(
       known(100, () => MIB),
       2,

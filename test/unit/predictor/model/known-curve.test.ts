@@ -41,7 +41,7 @@ describe('KnownCurve', () => {
     assert.ok(known);
     for (const ways of [0.1, 1, 2, 3, 8, 11, 16, 20, 32, 99])
       close(known.middleAt(ways), known.at(ways).middle);
-    // Above the time with 32 ways, along the logarithm of the ways.
+    // Levels are relative to the time with 32 ways, and are interpolated over log ways.
     close(known.waysFor(Math.log(2)), 16);
     close(known.waysFor(Math.log(2) * 2.5), 4);
     close(known.waysFor(Math.log(9)), 1.4);

@@ -21,7 +21,7 @@ async function weights(): Promise<ModelWeights> {
   return decoded.value;
 }
 
-/** What every prediction promises. */
+/** Asserts the invariants of every prediction. */
 function assertSound({ slowdown, quantiles, tail, fullCacheSeconds }: Prediction, ways: number): void {
   const curves = [slowdown, ...quantiles.map((quantile) => quantile.slowdown)];
   for (const curve of curves) {
@@ -166,7 +166,7 @@ test('computes what TensorFlow computes, within float tolerance', async (t) => {
     assert.ok(witnesses);
     return [featuresOf(witnesses, second.inputSize, geometry)];
   });
-  // One after the other: TensorFlow has one back end at a time.
+  // The backends run one after the other, because TensorFlow has only one active at a time.
   const answersOf = async (name: 'wasm' | 'cpu'): Promise<number[]> => {
     const networks = new LoadedNetworks(loaded, (await openBackend(name)).tf);
     const numbers = questions.flatMap((features) => [...networks.probabilities(features)]);
@@ -228,7 +228,7 @@ test('layers of any width, and any number of rows after any other', () => {
   );
 });
 
-/** As it is written in a textbook. */
+/** A straightforward forward pass, as the reference. */
 function forward(layers: Network, inputs: Iterable<number>): number[] {
   let signal = [...inputs];
   for (const [depth, { outputs, weights, bias }] of layers.entries()) {

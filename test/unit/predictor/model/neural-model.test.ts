@@ -24,7 +24,7 @@ async function weightsWith(change: (shipped: ModelWeights) => ModelWeights): Pro
   return encodeWeights(change(decoded.value));
 }
 
-/** The shipped weights with another bias: other answers. */
+/** The bundled weights with another output bias, so that they predict differently. */
 const otherWeights = (): Promise<Uint8Array> =>
   weightsWith((shipped) => ({
     ...shipped,
@@ -92,7 +92,9 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });
 
-  /** The shipped ones with the columns of an older version; `isPadded`: with all, of which they ignore the later ones. */
+  /**
+   * The bundled weights cut to the columns of an older version. With `isPadded`, the later columns are zero instead.
+   */
   const formerWeights = (version: 2 | 3, isPadded = false) => {
     const inputs = version === 2 ? FEATURE_COUNT_2 : FEATURE_COUNT_3;
     const cut = (array: Float32Array, width = 1): Float32Array =>

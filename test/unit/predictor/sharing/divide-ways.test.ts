@@ -10,12 +10,12 @@ const demand = (slowdown: readonly number[], changes: Partial<Demand> = {}): Dem
   maxSlowdown: 1.05,
   ...changes,
 });
-/** Slow with fewer ways than that. */
+/** A curve that is slow with fewer than `at` ways. */
 const cliff = (at: number, height = 3): number[] =>
   Array.from({ length: WAYS }, (_, i) => (i + 1 < at ? height : 1));
 const flat = cliff(1);
 
-/** Never rises, and ends at 1. */
+/** Generates non-increasing curves that end at 1. */
 const slowdowns = fc
   .array(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: WAYS - 1, maxLength: WAYS - 1 })
   .map((falls) => [...falls, 0].map((_, i) => 1 + falls.slice(i).reduce((sum, fall) => sum + fall, 0)));
@@ -80,7 +80,7 @@ describe('ways when they are scarce', () => {
   });
 
   test('of two that are as slow the one that can be kept within what it is allowed is helped', () => {
-    // Nine ways more help both alike; only the first gets as fast as it was allowed to be.
+    // Nine more ways help both equally, but only one of them needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
     for (const [order, helped] of [

@@ -8,7 +8,7 @@ import { fromCounts, fromSlowdown, fromTimes } from '../../../../predictor/shari
 
 const TABLE = new URL('../../../../predictor/data/curves.csv', import.meta.url).pathname;
 const WAYS = 16;
-/** Each way more holds as much more of what it uses. */
+/** A linear curve: each further way saves the same time. */
 const slope = Array.from({ length: WAYS }, (_, i) => 1 + (WAYS - i - 1) / WAYS);
 const near = (actual: number | undefined, expected: number, tolerance: number): void =>
   assert.ok(Math.abs((actual ?? 0) - expected) <= tolerance, `${actual} is not about ${expected}`);

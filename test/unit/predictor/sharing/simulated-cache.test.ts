@@ -1,4 +1,4 @@
-/** The model of a shared cache held against one that is simulated access by access, with lines that lie by chance. */
+/** Compares the model of a shared cache with an access-by-access simulation that places lines at random. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { CountedExecution } from '../../../../predictor/dataset/counts-file.ts';
@@ -10,14 +10,14 @@ const SETS = 128;
 const WAYS = 16;
 const GEOMETRY = { ways: WAYS, wayBytes: SETS * 64 };
 const ACCESSES = 60_000;
-/** Cycles of an access, and those that a miss adds: as `estimate` counts them. */
+/** The cycles of an access and the extra cycles of a miss, as `estimate` counts them. */
 const BUSY = { instructions: 30, access: 10, miss: 100 } as const;
 
 type Program = (i: number, random: () => number) => number;
 const PROGRAMS = {
   loop: (i) => i % 700,
   gather: (_, random) => Math.floor(random() * 1200),
-  /** Most of what it needs is little. */
+  /** Most accesses go to a small part of the data. */
   skewed: (_, random) => Math.floor(1800 * random() ** 3),
   stream: (i) => i,
 } as const satisfies Record<string, Program>;
@@ -28,7 +28,9 @@ const traceOf = (name: Name): number[] => {
   return Array.from({ length: ACCESSES }, (_, i) => PROGRAMS[name](i, random));
 };
 
-/** Who is least far ahead goes next, for as long as the shortest takes; cycles an access. */
+/**
+ * Always advances the program with the fewest cycles, until one finishes. Returns each program's cycles per access.
+ */
 function simulate(names: readonly Name[], ways: number): number[] {
   const sets = Array.from({ length: SETS }, (): string[] => []);
   const programs = names.map((name, i) => ({
@@ -52,7 +54,7 @@ function simulate(names: readonly Name[], ways: number): number[] {
   }
 }
 
-/** What valgrind's tool would have counted: accesses by how many other lines were used since the last use. */
+/** Computes the reuse distance histogram that the valgrind tool would have recorded. */
 function count(name: Name): CountedExecution {
   const stack: number[] = [];
   const hits: number[] = [];
