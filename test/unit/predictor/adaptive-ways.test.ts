@@ -79,14 +79,14 @@ const falling = fc.integer({ min: 1, max: 32 }).chain((ways) =>
     }),
 );
 
-describe('the ends first, then where the curve bends', () => {
-  test('all ways, one way, and a flat is known', () => {
+describe('the order of measurements', () => {
+  test('a flat curve is resolved by measuring all ways and one way', () => {
     assert.deepEqual(explore(() => 5, 16, DETERMINISTIC).order, [16, 1]);
     assert.deepEqual(explore(() => 5, 1, DETERMINISTIC).order, [1]);
     assert.deepEqual(explore((w) => 3 - w, 2, DETERMINISTIC).order, [2, 1]);
   });
 
-  test('a cliff is cornered to neighbours', () => {
+  test('a cliff is narrowed down to adjacent way counts', () => {
     for (let edge = 2; edge <= 20; edge += 1) {
       const { points, order } = explore((w) => (w < edge ? 3 : 1), 20, DETERMINISTIC);
       const measured = points.map((point) => point.ways);
@@ -95,13 +95,13 @@ describe('the ends first, then where the curve bends', () => {
     }
   });
 
-  test('a slope is not measured point for point', () => {
+  test('a linear slope needs only a few points', () => {
     assert.ok(explore((w) => 2 - (w - 1) / 19, 20, DETERMINISTIC).order.length <= 8);
   });
 });
 
-describe('properties', () => {
-  test('it ends, asks for way counts that there are, and repeats none with a deterministic instrument', () => {
+describe('properties of adaptive sampling', () => {
+  test('sampling ends, requests only valid way counts, and repeats none with a deterministic profiler', () => {
     fc.assert(
       fc.property(fc.array(fc.double({ min: 1e-6, max: 1e6, noNaN: true }), { minLength: 1 }), (times) => {
         const { order } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
@@ -111,7 +111,7 @@ describe('properties', () => {
     );
   });
 
-  test('what a straight line misses of a falling curve is bounded: 6 tolerances at the very worst', () => {
+  test('the interpolation error of a non-increasing curve is at most 6 tolerances', () => {
     fc.assert(
       fc.property(falling, (times) => {
         const truth: Curve = (w) => times[w - 1] ?? 1;
@@ -122,13 +122,13 @@ describe('properties', () => {
     );
   });
 
-  test('also of a curve that random search found only once in some thousand: a step of 19 % among flats', () => {
+  test('the error bound holds for a single step of 19 % in a flat curve', () => {
     const truth: Curve = (w) => (w <= 5 ? 1.187826088 : 1);
     const { points } = explore(truth, 29, DETERMINISTIC);
     assert.ok(errorOf(points, truth, 29) <= 6 * 0.03 + 1e-9);
   });
 
-  test('and of the worst curves that agree with all that was measured: stairs between the points', () => {
+  test('the error bound holds for the worst step functions that fit the measured points', () => {
     fc.assert(
       fc.property(falling, (times) => {
         const { points } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
@@ -147,7 +147,7 @@ describe('properties', () => {
     assert.ok(errorOf(points, stairs, 32) <= 6 * 0.03);
   });
 
-  test('a noisy instrument is asked again until the mean is certain, and never beyond the limits', () => {
+  test('a noisy profiler is sampled at least three times per point, within the execution limits', () => {
     const options = { deterministic: false, maxSamples: 5, maxExecutions: 30 };
     fc.assert(
       fc.property(falling, fc.infiniteStream(fc.double({ min: -1, max: 1, noNaN: true })), (times, noise) => {
@@ -161,7 +161,7 @@ describe('properties', () => {
     );
   });
 
-  test('a quiet point is sampled three times, a loud one five times', () => {
+  test('a stable point is sampled three times, and a noisy one five times', () => {
     assert.deepEqual(explore(() => 1, 8, { deterministic: false }).order, [8, 1, 1, 8, 1, 8]);
     let flip = 1;
     const loud: Curve = (w) => {
@@ -174,7 +174,7 @@ describe('properties', () => {
   });
 });
 
-test('executions: clearly fewer than one per way, and than an even spread, for the same curve', (t) => {
+test('adaptive sampling needs fewer executions than measuring every way or evenly spaced ways', (t) => {
   for (const ways of [12, 16, 20, 32]) {
     let adaptive = 0;
     let even = 0;

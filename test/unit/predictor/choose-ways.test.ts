@@ -49,7 +49,7 @@ describe('chooseWays', () => {
     tail: { thresholds: [1.05, 2], exceeds: risks.map((risk) => [risk, risk / 2]) },
   });
 
-  test('weighs what a way costs against the risk that it takes away', () => {
+  test('trades the cost of a way against the risk that it removes', () => {
     assert.equal(chooseWays(unsure(0.5, 0.4, 0.01, 0)).ways, 3);
     // A small risk is not worth another quarter of the cache.
     assert.equal(chooseWays(unsure(0.05, 0.05, 0.05, 0)).ways, 1);
@@ -59,12 +59,12 @@ describe('chooseWays', () => {
     assert.ok(Math.abs(chooseWays(unsure(0.05, 0.05, 0.05, 0)).risk - 0.05) < 1e-9);
   });
 
-  test('never takes what is certain to be too slow, however dear the cache is', () => {
+  test('never chooses a way count that is certainly too slow, even at the lowest risk cost', () => {
     assert.equal(chooseWays(unsure(1, 1, 1, 0), { risk: 1.01 }).ways, 4);
     assert.equal(chooseWays(unsure(1, 0, 0, 0)).ways, 2);
   });
 
-  test('tells what the slowdown surely is at most', () => {
+  test('reports the upper bound of the slowdown at the requested confidence', () => {
     const quantiles = [
       { level: 0.5, slowdown: cliff(6, 1.8) },
       { level: 0.95, slowdown: cliff(9, 1.8) },
@@ -73,7 +73,7 @@ describe('chooseWays', () => {
     assert.deepEqual([choice.ways, choice.expected, choice.atMost], [6, 1, 1.8]);
   });
 
-  test('gives more than is needed only for what each further way brings', () => {
+  test('adds spare ways only if each saves at least the price', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
@@ -84,7 +84,7 @@ describe('chooseWays', () => {
     assert.equal(chooseWays(sure([1.04, 1, 1, 1, 1, 1]), { price: -0.01 }).ways, 2);
   });
 
-  test('says why', () => {
+  test('explains the choice with its ways, limit and risk', () => {
     assert.match(chooseWays(sure(cliff(6, 1.8))).why, /^6 of 16 ways stay within 5 % of the full cache$/);
     assert.match(
       chooseWays(sure(slope(1.15)), { price: -0.01 }).why,
@@ -93,7 +93,7 @@ describe('chooseWays', () => {
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 
-  test('never takes fewer ways than are needed, never more than there are, and never more for a higher price', () => {
+  test('chooses between the needed ways and all ways, and never fewer when spare ways are allowed', () => {
     const curves = fc
       .array(fc.double({ min: 0, max: 3, noNaN: true }), { minLength: 1, maxLength: 20 })
       .map((falls) => falls.map((_, i) => 1 + falls.slice(i + 1).reduce((sum, fall) => sum + fall, 0)));
@@ -117,7 +117,7 @@ describe('chooseWays', () => {
   });
 });
 
-test('a quantile between two is on the line between them', () => {
+test('quantiles are interpolated linearly, and clamped to the outermost', () => {
   const quantiles = [
     { level: 0.2, slowdown: [2, 1] },
     { level: 0.4, slowdown: [3, 1] },
@@ -128,7 +128,7 @@ test('a quantile between two is on the line between them', () => {
   assert.deepEqual(quantileCurve({ slowdown: [9, 9], quantiles: [] }, 0.1), [9, 9]);
 });
 
-test('generosity is the formula of the original: -1 / (max(free, 20) / 2)', () => {
+test('generosity follows the original formula: -1 / (max(free, 20) / 2)', () => {
   assert.equal(generosity(0), -0.1);
   assert.equal(generosity(20), -0.1);
   assert.equal(generosity(100), -0.02);

@@ -14,8 +14,8 @@ function curve(inputSize: number, time: (ways: number) => number, wayBytes = MIB
 }
 const original = (ways: number): number => 1 + 2 / (1 + Math.sqrt(ways - 1));
 
-describe('prediction', () => {
-  test('never benchmarked: INOP', () => {
+describe('the curve-fit baseline', () => {
+  test('a task without usable measurements is INOP', () => {
     assert.equal(predictor.predict([], 10, geometry).mode, 'INOP');
     const hollow = {
       inputSize: 10,
@@ -28,7 +28,7 @@ describe('prediction', () => {
     assert.equal(predictor.predict([hollow], 10, geometry).mode, 'INOP');
   });
 
-  test('this size: BENCHMARKED; another: ASSISTED by the nearest in ratio', () => {
+  test('a measured size is BENCHMARKED, and another is ASSISTED by the nearest size in ratio', () => {
     const known = [curve(1, () => 1), curve(1_000, original)];
     assert.equal(predictor.predict(known, 1_000, geometry).mode, 'BENCHMARKED');
     const assisted = predictor.predict(known, 400, geometry);
@@ -37,7 +37,7 @@ describe('prediction', () => {
     assert.equal(predictor.predict(known, 2, geometry).slowdown[0], 1);
   });
 
-  test('of two profiles of one size the one that saw the cache is believed, of several samples the mean', () => {
+  test('prefers the cache-aware profile of a size, and averages its samples', () => {
     const blind = { ...curve(5, () => 1), profiler: 'wallclock' };
     const points = curve(5, original).points.map(({ ways, seconds: [time = 0] }) => ({
       ways,
@@ -57,7 +57,7 @@ describe('prediction', () => {
     assert.equal(predictor.predict([far, blind], 5, geometry).mode, 'BENCHMARKED');
   });
 
-  test('recovers a curve of the family, relative to the full cache', () => {
+  test('recovers a curve that follows its formula, relative to the full cache', () => {
     const { slowdown } = predictor.predict([curve(5, original)], 5, geometry);
     for (const [i, value] of slowdown.entries())
       assert.ok(Math.abs(value - original(i + 1) / original(16)) < 1e-9);
@@ -70,7 +70,7 @@ describe('prediction', () => {
     assert.ok(chooseWays(short).ways > 1);
   });
 
-  test('a profile of a machine with smaller ways serves through bytes', () => {
+  test('converts a profile with another way size through bytes', () => {
     const bytes = (ways: number, wayBytes: number): number => original((ways * wayBytes) / MIB);
     const elsewhere = { ...curve(5, () => 0), wayBytes: 2 * MIB };
     const points = elsewhere.points.map(({ ways }) => ({ ways, seconds: [bytes(ways, 2 * MIB)] }));
@@ -78,7 +78,7 @@ describe('prediction', () => {
     assert.ok(Math.abs((slowdown[1] ?? 0) - original(2) / original(16)) < 1e-9);
   });
 
-  test('whatever was measured: finite, at least 1, never rising, 1 at the end', () => {
+  test('any measurements give a finite, non-increasing curve that ends at 1', () => {
     const samples = fc.array(
       fc.record({
         ways: fc.integer({ min: 1, max: 32 }),

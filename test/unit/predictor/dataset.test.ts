@@ -28,8 +28,8 @@ const readTable = async (name: string): Promise<CurveSet> =>
     await readFile(join(DATA, `${name}.json`), 'utf8'),
   );
 
-describe('a table of curves', () => {
-  test('rows become curves, sorted, whatever their order; missing points stay missing', () => {
+describe('the CSV format of curves', () => {
+  test('rows in any order become sorted curves, and missing points stay missing', () => {
     const text = `${HEADER}\nb,10,4,0.5\nb,10,1,1.5\na,20,2,1e-3\nb,9,1,2\n`;
     assert.deepEqual(curvesOf(text), {
       geometry: { ways: 16, wayBytes: 131072 },
@@ -48,16 +48,16 @@ describe('a table of curves', () => {
     });
   });
 
-  test('repeated rows are samples: their mean counts', () => {
+  test('repeated rows of a point are averaged', () => {
     const { curves } = curvesOf(`${HEADER}\na,1,3,1\na,1,3,2\na,1,3,6\n`);
     assert.deepEqual(curves[0]?.points, [{ ways: 3, seconds: 3 }]);
   });
 
-  test("a spreadsheet's line ends, byte order mark and spaces are no error", () => {
+  test('CRLF line ends, a byte order mark and spaces are accepted', () => {
     assert.deepEqual(curvesOf(`\uFEFF${HEADER}\r\na, 1, 1, 2\r\n\r\n`), curvesOf(`${HEADER}\na,1,1,2\n`));
   });
 
-  test('the sidecar tells footprints, where it has any', () => {
+  test('valid footprints are read from the sidecar', () => {
     const geometry = { ways: 20, wayBytes: 1000 };
     const pages = { a: { 1: 7, 2: -1 } };
     const curves = `${HEADER}\na,1,9,2\na,2,9,2\nb,1,9,2\n`;
@@ -69,7 +69,7 @@ describe('a table of curves', () => {
     assert.ok(curvesOf(curves).curves.every((each) => !('pages' in each)));
   });
 
-  test('the sidecar tells the cache', () => {
+  test('the cache geometry is read from the sidecar, and an invalid sidecar is refused', () => {
     const sidecar = JSON.stringify({ geometry: { ways: 20, wayBytes: 1000 }, more: true });
     assert.deepEqual(curvesOf(`${HEADER}\na,1,20,2\n`, sidecar).geometry, { ways: 20, wayBytes: 1000 });
     for (const bad of [
@@ -89,7 +89,7 @@ describe('a table of curves', () => {
     }
   });
 
-  test('what is wrong is told with its line and column', () => {
+  test('an error names the line and column', () => {
     const good = 'a,1,1,2';
     const cases: readonly (readonly [string, RegExp])[] = [
       ['', /^the file is empty$/],
@@ -140,7 +140,7 @@ describe('a table of curves', () => {
     }
   });
 
-  test('what is written is what is read', () => {
+  test('formatting and parsing curves is a round trip', () => {
     const point = fc
       .tuple(fc.integer({ min: 1, max: 16 }), fc.integer({ min: 1, max: 1e13 }))
       .map(([ways, cycles]) => ({ ways, seconds: cycles / 1e9 }));
@@ -171,7 +171,7 @@ describe('a table of curves', () => {
 });
 
 describe('the catalogue', () => {
-  test('at least thirty functions of six sizes or more, each with its source and a line in the README', async () => {
+  test('has at least thirty functions, each with six or more sizes, a source file and a line in the README', async () => {
     const functions = await readCatalogue(FUNCTIONS);
     assert.ok(functions.length >= 30);
     const readme = await readFile(join(DATA, 'README.md'), 'utf8');
@@ -182,7 +182,7 @@ describe('the catalogue', () => {
     }
   });
 
-  test('an entry that is no function is named', async () => {
+  test('an invalid or duplicate entry is refused, and the error identifies it', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-catalogue-'));
     const entry = { name: 'a', language: 'c', kind: 'k', sizes: [1, 2] };
     const refused: readonly (readonly [unknown, RegExp])[] = [
@@ -221,7 +221,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('more ways never make it slower (an LRU cache of k ways holds what one of k - 1 holds)', () => {
+  test('no curve gets slower with more ways', () => {
     for (const curve of [...tables.values()].flatMap(({ curves }) => curves)) {
       const seconds = curve.points.map((point) => point.seconds);
       assert.deepEqual(
@@ -232,7 +232,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('has all that was counted, of which the tables are a part', async () => {
+  test('the CSV tables can be derived from the raw counts', async () => {
     const lines = (await readFile(join(DATA, 'counts.jsonl'), 'utf8')).trim().split('\n');
     const counted = lines.map((line) => JSON.parse(line));
     for (const name of TABLES) {
@@ -246,22 +246,22 @@ describe('the dataset', () => {
     }
   });
 
-  test('is written as it stands', async () => {
+  test('formatting the parsed tables reproduces the files', async () => {
     for (const [name, table] of tables) {
       assert.equal(formatCurves(table), await readFile(join(DATA, `${name}.csv`), 'utf8'));
     }
   });
 });
 
-describe("the tool's command line", () => {
+describe('the command line of npm run dataset', () => {
   const defaults = { out: 'data', jobs: 2 };
 
-  test('nothing is needed', () => {
+  test('every option has a default', () => {
     assert.deepEqual(parseOptions([], defaults), { only: null, out: 'data', jobs: 2 });
     assert.equal(parseOptions(['--help'], defaults), 'help');
   });
 
-  test('a part of the functions goes elsewhere than the whole', () => {
+  test('--only needs --out, and invalid options are refused', () => {
     const options = parseOptions(['--only', 'fft,pca', '--out', 'there', '--jobs', '7'], defaults);
     assert.deepEqual(options, { only: ['fft', 'pca'], out: 'there', jobs: 7 });
     assert.throws(() => parseOptions(['--only', 'fft'], defaults), /--only needs --out/);

@@ -40,7 +40,7 @@ import {
 describe('evaluate', () => {
   const scenarios = [BENCHMARKED_ALL];
 
-  test('learns from other functions only, and says which it drops', async () => {
+  test('excludes test functions from training, and reports them', async () => {
     const seen: string[][] = [];
     const spy: Method = {
       ...answering(() => ({})),
@@ -68,7 +68,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('holds choices against another truth than the one that benchmarks see', async () => {
+  test('scores choices against true curves that differ from the benchmarked ones', async () => {
     const truth = {
       ...SET,
       curves: SET.curves.map((each) => ({ ...each, points: curve('', 1, cliff(9, 2)).points })),
@@ -79,7 +79,7 @@ describe('evaluate', () => {
     assert.ok(row?.method === interpolation.name && row.within.value < 1 / 2, 'most knees lie below 9');
   });
 
-  test('trains once for all costs of being too slow', async () => {
+  test('methods that differ only in their risk cost share one training per fold', async () => {
     const decoded = decodeWeights(await shippedWeights());
     assert.ok(decoded.ok);
     let trainings = 0;
@@ -102,7 +102,7 @@ describe('evaluate', () => {
     assert.match(picture, /one &lt;other&gt;/);
   });
 
-  test('tells methods that they may take the weights that ship, only where nothing was left out', async () => {
+  test('allows the bundled weights only if no training function was excluded', async () => {
     const told: boolean[] = [];
     const spy: Method = {
       ...answering(() => ({})),
@@ -120,7 +120,7 @@ describe('evaluate', () => {
     assert.deepEqual(told, [false, false, false, false, false, true]);
   });
 
-  test('names the method that answers nonsense, and stops it', async () => {
+  test('an invalid answer stops the method, and the error names it', async () => {
     let stopped = 0;
     const broken: Method = {
       ...answering(() => ({ ways: 99 }), 'broken'),
@@ -136,7 +136,7 @@ describe('evaluate', () => {
     assert.equal(stopped, 1);
   });
 
-  test('tells methods the footprint where the size asked ran, and two times where a size ran in held ways', async () => {
+  test('-ran scenarios add a footprint, and -held scenarios add two timed runs', async () => {
     const curves = SET.curves.map((each) => ({ ...each, pages: 100 * each.inputSize }));
     const told = new Map<string, MeasuredCurve[]>();
     const listening = (mode: Scenario['mode']) =>
@@ -165,7 +165,7 @@ describe('evaluate', () => {
     }
   });
 
-  test('ends when it is told to', async () => {
+  test('stops when its signal is aborted', async () => {
     const abort = new AbortController();
     const interrupted = answering(() => {
       abort.abort(new Error('enough'));
@@ -177,7 +177,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('never has NaN in it, whatever the curves', async () => {
+  test('the report has only finite numbers, for any curves', async () => {
     const seconds = fc.oneof(
       fc.constant(1),
       fc.double({ min: 1e-6, max: 1e3, noNaN: true }),
@@ -222,7 +222,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('makes a table of 80 columns', async () => {
+  test('the report is at most 80 columns wide', async () => {
     const now = () => 1;
     const report = await evaluate({ train: null, test: SET, methods: LIGHT, resamples: 20 }, { now });
     const table = formatReport(report);
@@ -246,7 +246,7 @@ function assertFinite(value: unknown): void {
   else if (typeof value === 'object' && value !== null) Object.values(value).forEach(assertFinite);
 }
 
-test('on machines misses cost another time for each function, and next to nothing where it reads on', () => {
+test('simulated machines give each function its own miss cost, and streamed misses a small fixed one', () => {
   const counted = (name: string, streamed: number, scattered: number): CountedExecution => ({
     ...{ name, inputSize: 1, format: 1, instructions: 1000, accesses: 1, codeMisses: 0, dataMisses: 0 },
     ...{ lines: 1, stacks: [] },
@@ -293,7 +293,7 @@ describe('npm run predictor:eval', () => {
     return `name,input_size,cos,exec_time\n${rows.join('\n')}\n`;
   }
 
-  test('judges files', async () => {
+  test('evaluates on the given training and test files', async () => {
     const train = await file('train.csv', csv(SET));
     const renamed = SET.curves.map((each) => ({ ...each, name: each.name.replace('cliff', 'step') }));
     const path = await file('test.csv', csv({ ...SET, curves: renamed }));
@@ -305,7 +305,7 @@ describe('npm run predictor:eval', () => {
     assert.equal(rowOf(report, ORACLE, 'assisted-2', 3).within.value, 1);
   });
 
-  test('tells in a sentence what is wrong, and ends with 2', async () => {
+  test('invalid input gives a one-line error and exit code 2', async () => {
     const good = await file('good.csv', csv(SET));
     const cases: readonly (readonly [readonly string[], RegExp])[] = [
       [['--train', '/nowhere.csv', '--test', good], /\/nowhere\.csv can't be read: ENOENT/],

@@ -18,7 +18,7 @@ import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.
 describe('truth', () => {
   const oracleOf = (each: FunctionCurve): number => (truthOf(each, GEOMETRY) as Truth).oracle;
 
-  test('the oracle is the fewest ways from which on all stay within 5 %', () => {
+  test('the oracle chooses the fewest ways from which on every slowdown is within 5 %', () => {
     assert.equal(oracleOf(curve('f', 1, flat(3))), 1);
     assert.equal(oracleOf(curve('f', 1, cliff(7, 2))), 7);
     assert.equal(oracleOf(curve('f', 1, cliff(16, 2))), 16);
@@ -27,7 +27,7 @@ describe('truth', () => {
     assert.equal(oracleOf(curve('f', 1, (ways) => ways)), 1, 'rising with cache');
   });
 
-  test('holes lie on straight lines and are not held against anyone', () => {
+  test('missing points are interpolated, and are not scored', () => {
     const points = [1, 5, 16].map((ways) => ({ ways, seconds: ways === 1 ? 2 : 1 }));
     const truth = truthOf({ name: 'f', inputSize: 1, points }, GEOMETRY);
     assert.deepEqual(truth?.measured, [1, 5, 16]);
@@ -36,11 +36,11 @@ describe('truth', () => {
   });
 });
 
-describe('verdicts', () => {
+describe('scoring an answer', () => {
   const truth = truthOf(curve('f', 1, cliff(5, 2)), GEOMETRY) as Truth;
   const one = new Array(16).fill(1);
 
-  test('hold choices and curves against the truth', () => {
+  test('computes the errors and the regret from the true curve', () => {
     const low = judge({ slowdown: one, quantiles: [], ways: 4 }, truth);
     assert.deepEqual([low.within, low.regret, low.oracle], [false, 1, 5]);
     assert.deepEqual(low.errors, [0.5, 0.5, 0.5, 0.5, ...new Array(12).fill(0)]);
@@ -48,7 +48,7 @@ describe('verdicts', () => {
     assert.deepEqual([high.within, high.regret, high.errors, high.band], [true, 0, [], null]);
   });
 
-  test('count what the band covers, with and without the ways where it has no width', () => {
+  test('counts band coverage at all way counts, and at those where the band has a width', () => {
     const quantiles = [
       { level: 0.05, slowdown: one },
       { level: 0.95, slowdown: [3, 3, 1.5, 1.5, ...new Array(12).fill(1)] },
@@ -57,7 +57,7 @@ describe('verdicts', () => {
     assert.deepEqual(band, { all: 16, allCovered: 14, wide: 4, wideCovered: 2 });
   });
 
-  test('nonsense is an error', () => {
+  test('an invalid way count or curve throws', () => {
     for (const bad of [
       { slowdown: null, quantiles: [], ways: 17 },
       { slowdown: null, quantiles: [], ways: 1.5 },
@@ -87,7 +87,7 @@ describe('summary', () => {
     asked('g', 12, 10, true, [0.4, 0.5]),
   ];
 
-  test('of known figures', () => {
+  test('computes the expected figures for a small example', () => {
     const summary = summarise(given, { seed: 1, resamples: 100 });
     const values = [
       summary.within,
@@ -107,7 +107,7 @@ describe('summary', () => {
     );
   });
 
-  test('intervals come from whole functions, hold the value, and repeat with the seed', () => {
+  test('confidence intervals resample whole functions, and depend only on the seed', () => {
     const summary = summarise(given, { seed: 7, resamples: 200 });
     assert.deepEqual(summary, summarise(given, { seed: 7, resamples: 200 }));
     assert.deepEqual([summary.within.low, summary.within.high], [0.5, 1], 'f alone, g alone');
@@ -119,11 +119,11 @@ describe('summary', () => {
   });
 });
 
-describe('benchmarks', () => {
+describe('replayed benchmarks', () => {
   const waysOf = async (each: FunctionCurve, sampling = ADAPTIVE, budget: Budget = 5) =>
     (await benchmark(each, GEOMETRY, sampling, budget)).points.map(({ ways }) => ways);
 
-  test('reveal as many points as they may, where the adaptive benchmark wants them', async () => {
+  test('adaptive sampling reveals only the points that it requests, within its budget', async () => {
     assert.deepEqual(await waysOf(curve('f', 1, cliff(6, 2)), ADAPTIVE, 2), [1, 16]);
     assert.deepEqual(await waysOf(curve('f', 1, cliff(6, 2))), [1, 4, 7, 10, 16]);
     assert.deepEqual(await waysOf(curve('f', 1, flat(1))), [1, 16], 'nothing is left to learn');
@@ -131,14 +131,14 @@ describe('benchmarks', () => {
     assert.deepEqual(await waysOf(curve('f', 1, cliff(6, 2)), NONE, 'all'), []);
   });
 
-  test('bisection finds every knee in five', async () => {
+  test('bisection finds every knee in five executions', async () => {
     for (let knee = 1; knee <= 16; knee++) {
       const ways = await waysOf(curve('f', 1, cliff(knee, 2)), BISECTION);
       assert.ok(ways.length <= 5 && ways.includes(knee), `${knee}: ${ways}`);
     }
   });
 
-  test('take the nearest point where one is missing', async () => {
+  test('a missing point is replaced by the nearest one', async () => {
     const points = [2, 3, 9, 12].map((ways) => ({ ways, seconds: 20 - ways }));
     for (const sampling of [ADAPTIVE, BISECTION]) {
       const ways = await waysOf({ name: 'f', inputSize: 1, points }, sampling, 3);
@@ -149,7 +149,7 @@ describe('benchmarks', () => {
 });
 
 describe('questions', () => {
-  test('each size, each ordered pair of sizes, and two pairs a size, the same for a seed', () => {
+  test('the modes cover each size, each ordered pair of sizes, and two seeded pairs per size', () => {
     assert.equal(casesOf('benchmarked', SET, 1).length, 9);
     assert.equal(casesOf('assisted-1', SET, 1).length, 18);
     const fromMiddle = casesOf('assisted-middle', SET, 1);
@@ -178,7 +178,7 @@ describe('questions', () => {
     assert.deepEqual(casesOf('assisted-2', sizes, 5), casesOf('assisted-2', sizes, 5));
   });
 
-  test('with about half of the size, and by how far the known size is', () => {
+  test('the -half modes add half of the size, and the distance modes filter by size ratio', () => {
     const sizes = { ...SET, curves: [1, 2, 4, 8, 16, 32].map((size) => curve('f', size, flat(1))) };
     const sizesOf = (mode: Scenario['mode']): (readonly number[])[] =>
       casesOf(mode, sizes, 1).map(({ asked, known }) => [asked, ...known].map(({ inputSize }) => inputSize));
@@ -192,7 +192,7 @@ describe('questions', () => {
     );
   });
 
-  test('are about curves that were not learned from', () => {
+  test('a split never trains on the curves that it tests', () => {
     for (const leftOut of ['functions', 'sizes'] as const) {
       for (const folds of [2, 10, 'all'] as const) {
         const splits = splitsOf(SET, leftOut, folds, 3);
@@ -224,7 +224,7 @@ describe('methods', () => {
     assert.equal(rows.filter(({ method }) => method === ORACLE).length, 2 * SCENARIOS.length);
   });
 
-  test('the full cache is always enough, an equal share is four ways', async () => {
+  test('the full cache is always enough, and an equal share is four ways', async () => {
     const full = rowOf(await report, 'always full', 'assisted-1', 3);
     const spent = SET.curves.reduce((sum, each) => sum + (truthOf(each, GEOMETRY) as Truth).oracle, 0);
     assert.deepEqual([full.within.value, full.regret.value, full.executions], [1, 0, 0]);
@@ -233,7 +233,7 @@ describe('methods', () => {
     assert.equal(share.within.value, 5 / 9, 'flats, and cliffs at two and four ways');
   });
 
-  test('who measures everything errs only where nothing was measured', async () => {
+  test('baselines that measure every way count make the optimal choice', async () => {
     for (const method of [interpolation.name, nearestNeighbour.name, bisection.name, scaledKnee.name]) {
       const row = rowOf(await report, method, 'benchmarked', 'all');
       assert.deepEqual([row.within.value, row.waysRatio.value, row.regret.value], [1, 1, 0], method);
@@ -243,7 +243,7 @@ describe('methods', () => {
     assert.deepEqual([atOnce.within.value, atOnce.error?.value, atOnce.executions], [1, 0, 1]);
   });
 
-  test('at a size that is unknown the knee is scaled, or not', async () => {
+  test('for a linearly growing working set, scaling the knee is right and reusing it is not', async () => {
     const cliffs = { ...SET, curves: SET.curves.filter(({ name }) => name === 'cliff') };
     const methods = [interpolation, scaledKnee];
     const scenarios: Scenario[] = [{ mode: 'assisted-1', points: 'all' }];
@@ -253,7 +253,7 @@ describe('methods', () => {
     assert.deepEqual([scaled?.within.value, scaled?.waysRatio.value, scaled?.errorWays.value], [1, 1, 0]);
   });
 
-  test("the original's slope rule gives short functions one way, in seconds", async () => {
+  test('the original formula gives short functions one way unless times are relative', async () => {
     const formula = (scale: number) => (ways: number) => scale * (1 + 10 / (1 + Math.sqrt(ways - 1)));
     const train = { ...SET, curves: [curve('long', 1, formula(1)), curve('short', 1, formula(0.001))] };
     const choose = async (seconds: number, unit: 'seconds' | 'relative'): Promise<number> => {
@@ -271,7 +271,7 @@ describe('methods', () => {
     assert.equal(await choose(0.001, 'relative'), await choose(1, 'relative'));
   });
 
-  test('are told of the way bytes', async () => {
+  test('baselines convert ways between caches with different way sizes', async () => {
     const half = await benchmark(curve('f', 5, cliff(8, 2)), GEOMETRY, ADAPTIVE, 'all');
     const fitted = await interpolation.fit(SET, {
       seed: 1,

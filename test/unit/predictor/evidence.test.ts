@@ -44,7 +44,7 @@ const runs = (list: readonly EvidenceTime[], over: Partial<EvidenceRuns> = {}): 
 const many = (count: number, seconds: number): number[] => Array<number>(count).fill(seconds);
 
 describe('evidence', () => {
-  test('a profile is a curve, in the order of its ways', () => {
+  test('a profile becomes a curve that is sorted by ways', () => {
     const { curves, drift } = evidenceOf([profile()], [], 5);
     assert.deepEqual(curves, [
       {
@@ -62,7 +62,7 @@ describe('evidence', () => {
     assert.equal(drift, null);
   });
 
-  test('footprints of benchmarks and runs stand with all curves of their size', () => {
+  test('footprints from benchmarks and runs are attached to the curves of their size', () => {
     const plain = times([5], { enforcement: 'unenforced' });
     const { curves } = evidenceOf(
       [profile({ pages: 70 }), profile({ inputSize: 7 })],
@@ -81,7 +81,7 @@ describe('evidence', () => {
     );
   });
 
-  test('runs in held ways make a curve; others only tell the time', () => {
+  test('runs with enforced ways form a cache curve, and other runs give only a duration', () => {
     const list = [
       ...times([2, 2.1], { ways: 4 }),
       ...times([1.5], { ways: 8 }),
@@ -99,7 +99,7 @@ describe('evidence', () => {
     ]);
   });
 
-  test('machines are kept apart, and wild times are dropped', () => {
+  test('times from different machines form separate curves, and outliers are dropped', () => {
     const other = { ...LLC, cpuModel: 'b' };
     const list = [...times([1, 1.01, 0.99, 1, 30]), ...times([9], { llc: other })];
     const { curves } = evidenceOf([], [runs(list)], 5_000);
@@ -111,7 +111,7 @@ describe('evidence', () => {
     );
   });
 
-  test('a benchmark is not crowded out by newer times that say nothing of cache', () => {
+  test('newer times without cache information do not displace a benchmark', () => {
     const free = Array.from({ length: 80 }, (_, inputSize) =>
       runs(times([1], { enforcement: 'unenforced', atMs: 9_000 }), { inputSize }),
     );
@@ -122,7 +122,7 @@ describe('evidence', () => {
 
   const change = { sinceMs: 10_000, ways: 4, held: true, beforeSeconds: 1, afterSeconds: 2 };
 
-  test('what was measured before a change fades with the days and the runs, but the task stays benchmarked', () => {
+  test('measurements from before a change decay with time and runs, but one benchmark is kept', () => {
     const since = times(many(4, 2), { atMs: 10_001 });
     const weightAt = (nowMs: number, count = 4): number | undefined => {
       const after = [...since, ...times(many(count - 4, 2), { atMs: 10_002 })];
@@ -143,7 +143,7 @@ describe('evidence', () => {
     assert.equal(again.drift, null, 'it was benchmarked again');
   });
 
-  test('a change where nothing held the ways casts doubt on what saw the cache, but does not silence it', () => {
+  test('a change without enforced ways reduces the weight of cache curves only to a half', () => {
     const unheld = { ...change, held: false };
     const list = times(many(60, 2), { atMs: 10_001, enforcement: 'unenforced' });
     const known = [profile(), profile({ profiler: 'wallclock' })];
@@ -154,7 +154,7 @@ describe('evidence', () => {
     );
   });
 
-  test('before and after a change are never one curve', () => {
+  test('times from before and after a change form separate curves', () => {
     const list = [...times([1, 1], { ways: 8 }), ...times([1, 1]), ...times([2, 2], { atMs: 10_000 })];
     const { curves, drift } = evidenceOf([], [runs(list, { change })], 10_010);
     assert.deepEqual(
@@ -174,7 +174,7 @@ describe('evidence', () => {
     );
   });
 
-  test('a change at one size casts doubt on the others, unless runs there go on as before', () => {
+  test('a change at one size reduces the weight of other sizes, unless their runs are unchanged', () => {
     const changed = runs(times(many(5, 2), { atMs: 10_000 }), { change });
     const other = profile({ inputSize: 7 });
     const weightOf = (more: readonly EvidenceRuns[]): number | undefined =>
@@ -184,7 +184,7 @@ describe('evidence', () => {
     assert.equal(weightOf([runs(times([1, 1, 1], { atMs: 10_001 }), { inputSize: 7 })]), 1);
   });
 
-  test('a profile in real seconds is what runs are compared with; a simulated one is not', () => {
+  test('drift is detected against a timed profile, but not against a simulated one', () => {
     const slow = runs(times(many(5, 2)));
     const points = [{ ways: 4, seconds: [1, 1.02, 0.98] }];
     assert.equal(evidenceOf([profile({ points })], [slow], 2_000).drift, null);
@@ -242,7 +242,7 @@ const anyProfiles = fc.array(
   { maxLength: 90 },
 );
 
-test('whatever is known: sound numbers, bounded, and blind to the order', () => {
+test('any input gives valid, bounded curves that do not depend on its order', () => {
   fc.assert(
     fc.property(anyProfiles, anyRuns, fc.nat(10 * DAY), (profiles, watched, nowMs) => {
       const evidence = evidenceOf(profiles, watched, nowMs);

@@ -52,7 +52,7 @@ function assertWellFormed(xml: string): void {
 }
 
 describe('an explanation as SVG', () => {
-  test('has axes in ways and MiB, dots, line, band, the choice and what is allowed, in light and dark', () => {
+  test('shows axes in ways and MiB, the points, curve, band, choice and limit, with a dark theme', () => {
     const svg = explainSvg(PICTURE);
     assertWellFormed(svg);
     assert.match(svg, />4<\/text><text [^>]*>4<\/text>/, 'four ways of 1 MiB are 4 MiB');
@@ -63,7 +63,7 @@ describe('an explanation as SVG', () => {
     assert.doesNotMatch(svg, /<script|href/);
   });
 
-  test('escapes what people named', () => {
+  test('escapes user text in the title and subtitle', () => {
     const svg = explainSvg({
       ...PICTURE,
       title: '</text><script>alert("1")&\'\u0000\ud800',
@@ -73,7 +73,7 @@ describe('an explanation as SVG', () => {
     assert.ok(svg.includes('&lt;/text&gt;&lt;script&gt;alert(&quot;1&quot;)&amp;&#39;'));
   });
 
-  test('without a prediction it still says so', () => {
+  test('without a prediction, shows the subtitle and no curve', () => {
     const svg = explainSvg({
       ...PICTURE,
       curves: [],
@@ -87,14 +87,14 @@ describe('an explanation as SVG', () => {
     assert.doesNotMatch(svg, /class="(line|band|chosen|dot)"/);
   });
 
-  test('measured points stand in ways of the predicted cache, relative to its full time', () => {
+  test('measured points are converted to the ways and slowdowns of the predicted cache', () => {
     assert.deepEqual(measuredDots(PICTURE), [
       { ways: 1, slowdown: 2, profiler: 'cachegrind' },
       { ways: 4, slowdown: 1, profiler: 'cachegrind' },
     ]);
   });
 
-  test('whatever is drawn is well-formed', () => {
+  test('the SVG is well-formed for any input', () => {
     const curve = fc.array(fc.double({ min: 1, max: 1e6, noNaN: true }), { maxLength: 40 });
     // User text may contain "null", which would trigger the check for invalid numbers.
     const text = (maxLength: number) =>

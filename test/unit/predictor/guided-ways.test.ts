@@ -10,19 +10,19 @@ const believed = (risks: readonly number[]) => ({
 });
 
 describe('guidedWays', () => {
-  test('asks where the answer is worth most', () => {
+  test('measures the way count that improves the choice most', () => {
     // A cliff at 4 ways is very likely, so the open question is whether 4 are enough.
     const risks = [0.97, 0.97, 0.97, 0.04, 0.03, 0.03, 0.02, 0.02, 0.02, 0.01, 0.01, 0];
     assert.equal(guidedWays(believed(risks), new Set([12]), { executionsLeft: 1 }), 4);
   });
 
-  test('asks nothing that is certain or measured', () => {
+  test('skips way counts that are certain or already measured', () => {
     assert.equal(guidedWays(believed([1, 1, 0, 0]), new Set([4]), { executionsLeft: 3 }), null);
     assert.equal(guidedWays(believed([1, 0.5, 0, 0]), new Set([2, 4]), { executionsLeft: 3 }), null);
     assert.equal(guidedWays(believed([0]), new Set(), { executionsLeft: 3 }), null);
   });
 
-  test('finds every edge when the executions suffice to halve, whatever the model believes', () => {
+  test('finds every cliff if the executions suffice for a bisection, whatever the model predicts', () => {
     const model = fc.array(fc.double({ min: 0.001, max: 0.999, noNaN: true }), {
       minLength: 15,
       maxLength: 15,

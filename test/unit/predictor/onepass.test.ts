@@ -37,7 +37,7 @@ async function* linesOf(...lines: readonly string[]): AsyncGenerator<string> {
 }
 
 describe('counts of one pass', () => {
-  test('misses of a simulated cache are what lay deeper than its ways', () => {
+  test('the simulated misses are the accesses deeper in the stack than the way count', () => {
     const misses = [1, 2, 3, 4, 5].map((ways) =>
       simulatedMisses(sweepOf(8, 2), { ways, wayBytes: 128 * KIB }),
     );
@@ -45,7 +45,7 @@ describe('counts of one pass', () => {
     assert.equal(simulatedMisses(sweepOf(8, 2), { ways: 1, wayBytes: 64 * KIB }), null);
   });
 
-  test('of an array that is swept a cache of its size misses the first round, a smaller one all of them', () => {
+  test('a scan misses only in its first round if it fits the cache, and always if it does not', () => {
     const counts = sweepOf(1000, 11);
     assert.equal(missesOfSize(counts, 2000 * KIB), 16_000);
     assert.equal(missesOfSize(counts, 500 * KIB), 11 * 16_000);
@@ -54,7 +54,7 @@ describe('counts of one pass', () => {
     assert.ok((spread[0] ?? 0) > 3 && (spread[1] ?? 0) > 1.5 && (spread[2] ?? 9) < 1.2, String(spread));
   });
 
-  test('where pages lie by chance it takes more ways than its size to be fast', () => {
+  test('with random page placement, a scan needs more ways than its size', () => {
     const counts = sweepOf(1000, 11);
     const geometry = { ways: 16, wayBytes: 128 * KIB };
     const program = { name: 'sweep', file: '', interpreter: [], hash: '' };
@@ -62,7 +62,7 @@ describe('counts of one pass', () => {
     assert.ok(truth && truth.oracle > 10 && truth.oracle <= 16, String(truth?.oracle));
   });
 
-  test('by its address it is told only for sets that were counted', () => {
+  test('curves for placement by address need recorded stacks of the same way size', () => {
     const stacks = [{ sets: 2048, depth: 128, hits: [7, 5, 3], misses: 2 }];
     const execution = { ...sweepOf(1000, 11, { stacks }), name: 'sweep', inputSize: 1000 };
     const { curves } = placedByAddress([execution], { ways: 4, wayBytes: 128 * KIB });
@@ -76,14 +76,14 @@ describe('counts of one pass', () => {
     );
   });
 
-  test('the tail of a Poisson distribution', () => {
+  test('poissonTail matches the closed form', () => {
     assert.equal(poissonTail(1, 0), 0);
     assert.ok(Math.abs(poissonTail(1, 2) - (1 - Math.exp(-2))) < 1e-12);
     assert.ok(Math.abs(poissonTail(3, 2) - (1 - 5 * Math.exp(-2))) < 1e-12);
     assert.ok(poissonTail(16, 2000) > 1 - 1e-9);
   });
 
-  test('what is damaged or foreign is refused', async () => {
+  test('empty, truncated or foreign output is refused', async () => {
     const line = JSON.stringify(sweepOf(8, 2));
     const good = await readCounts(linesOf(line, line));
     assert.deepEqual(good.ok && good.value.length, 2);
@@ -98,10 +98,10 @@ describe('counts of one pass', () => {
   });
 });
 
-describe('the portrait of a program', () => {
+describe('the profile summary of a program', () => {
   const cache = { ways: 16, wayBytes: 128 * KIB };
 
-  test('finds the step where its data fits, and the ways for it', () => {
+  test('finds the step at which the data fits, and the necessary ways', () => {
     const portrait = portraitOf(5, [sweepOf(1000, 11)], cache);
     assert.equal(portrait.steps.length, 1);
     const { workingSetBytes, touchedBytes, neededWays, ways } = portrait;
@@ -111,18 +111,18 @@ describe('the portrait of a program', () => {
     assert.ok((ways[0] ?? 0) > 1.8 && ways.at(-1) === 1);
   });
 
-  test('of one that gains nothing says that one way is enough', () => {
+  test('reports one way for a program that does not benefit from cache', () => {
     const { neededWays, steps } = portraitOf(5, [sweepOf(8, 2, { instructions: 1e9 })], cache);
     assert.deepEqual([neededWays, steps], [1, []]);
   });
 
-  test('growth is a power of the input size', () => {
+  test('growthOf recovers the power of the input size', () => {
     const points = [1000, 2000, 8000].map((inputSize) => ({ inputSize, value: 3 * inputSize ** 1.5 }));
     assert.ok(Math.abs((growthOf(points) ?? 0) - 1.5) < 1e-9);
     assert.equal(growthOf(points.slice(0, 1)), null);
   });
 
-  test('is drawn, whatever its name', () => {
+  test('the SVG has one line per size, and escapes the title', () => {
     const portraits = [sweepOf(1000, 11), sweepOf(8, 2)].map((counts, i) =>
       portraitOf(i + 1, [counts], cache),
     );

@@ -5,13 +5,13 @@ import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 const curve = (slowdown: readonly number[], changes: object = {}) =>
   ({ mode: 'BENCHMARKED', slowdown, quantiles: [], ...changes }) as const;
 
-test('a function gains from cache unless one way surely is enough', () => {
+test('a function benefits from cache unless one way meets its slowdown limit', () => {
   assert.equal(gainsFromCache(curve([1.05, 1])), false);
   assert.equal(gainsFromCache(curve([1.06, 1])), true);
   assert.equal(gainsFromCache(curve([1.06, 1]), { maxSlowdown: 1.1 }), false);
 });
 
-test('it is the careful quantile that decides, not what is expected', () => {
+test('the quantile at the requested confidence decides, and not the expected slowdown', () => {
   const quantiles = [
     { level: 0.5, slowdown: [1.01, 1] },
     { level: 0.95, slowdown: [1.4, 1] },
@@ -24,7 +24,7 @@ test('it is the careful quantile that decides, not what is expected', () => {
   );
 });
 
-test('what nobody measured may gain', () => {
+test('a function is assumed to benefit from cache at an unmeasured size', () => {
   assert.equal(gainsFromCache(curve([], { mode: 'INOP' })), true);
   assert.equal(gainsFromCache(curve([1, 1], { mode: 'ASSISTED' })), true, 'not at this input size');
 });

@@ -7,7 +7,7 @@ import { FakeStream } from '../../support/fake-stream.ts';
 /** The start of a frame that announces 8 MiB and is never completed. */
 const half = Buffer.concat([Uint8Array.of(0x80, 0x80, 0x80, 0x04), new Uint8Array(1024 * 1024)]);
 
-test('frames that never end are held up to a bound over all streams, and what is over it loses its stream', async () => {
+test('incomplete frames share one budget across streams, and a stream that exceeds it is aborted', async () => {
   const budget = new ByteBudget(10 * half.length);
   const streams = Array.from({ length: 50 }, () => new FakeStream());
   const frames = streams.map(({ stream }) =>
@@ -21,7 +21,7 @@ test('frames that never end are held up to a bound over all streams, and what is
   assert.equal(budget.held, 0, 'a stream that ends gives back what it held');
 });
 
-test('what is read is given back', async () => {
+test('reading a frame returns its bytes to the budget', async () => {
   const budget = new ByteBudget(100);
   const stream = new FakeStream();
   const reader = new StreamReader(stream.stream, budget);

@@ -16,7 +16,7 @@ const told = (change: Change | null): string =>
     ? 'none'
     : `since ${change.sinceMs}: ${change.beforeSeconds} to ${change.afterSeconds}${change.held ? ' held' : ''}`;
 
-test('rule 1 says what it said when it was frozen', () => {
+test('the frozen rule 1 detects the recorded changes', () => {
   for (const [held, seconds, said] of [
     [true, steps([5, 1], [5, 1.26]), 'since 1005: 1 to 1.26 held'],
     [true, steps([5, 1], [5, 1.25]), 'none'],
@@ -34,7 +34,7 @@ test('rule 1 says what it said when it was frozen', () => {
   assert.equal(told(changeOf(series(true, many(5, 2)), [1])), 'since 1000: 1 to 2 held');
 });
 
-test('rule 1 joins changes as it did when it was frozen', () => {
+test('the frozen rule 1 merges changes as recorded', () => {
   const change = (changes: Partial<Change>): Change => ({
     sinceMs: 10,
     ways: 4,

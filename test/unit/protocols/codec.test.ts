@@ -49,7 +49,7 @@ const MESSAGES: Readonly<Record<string, TSchema>> = {
 };
 const MUTATIONS = IS_THOROUGH ? 10_000 : 1000;
 
-test('a message with more values than anybody needs is refused, under whatever key', () => {
+test('a message with too many values is refused, even under an unknown key', () => {
   const message = { type: 'held', unknown: Array.from({ length: 250_000 }, () => ({})) };
   assert.throws(() => decode(ControlRequest, encodeCbor(message)), { code: 'MALFORMED' });
   const fewer = { ...message, unknown: message.unknown.slice(0, 1000) };
@@ -59,7 +59,7 @@ test('a message with more values than anybody needs is refused, under whatever k
 for (const [name, schema] of Object.entries(MESSAGES)) {
   const arbitrary = arbitraryOf(schema);
 
-  test(`${name}: what is encoded comes back the same`, () => {
+  test(`${name}: encoding and decoding is a round trip`, () => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         assert.deepEqual(plain(decode(schema, encode(schema, message))), plain(message));
@@ -67,7 +67,7 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
     );
   });
 
-  test(`${name}: of ${MUTATIONS} damaged frames none crashes the decoder or brings a value outside of the schema`, () => {
+  test(`${name}: ${MUTATIONS} damaged frames are each refused or decode to a valid value`, () => {
     const frames = fc.sample(arbitrary, { numRuns: 50, seed: 1 }).map((message) => encode(schema, message));
     fc.assert(
       fc.property(fc.constantFrom(...frames), mutation, (frame, mutate) => {
@@ -78,7 +78,7 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
     );
   });
 
-  test(`${name}: keys that a newer version may send are dropped, wherever they stand`, () => {
+  test(`${name}: unknown keys are dropped at any depth`, () => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         const bytes = encodeCbor(withMore(message));
@@ -135,21 +135,21 @@ function withMore(value: unknown): unknown {
   return { ...Object.fromEntries(entries), aNewerKey: { deep: [1] } };
 }
 
-test('nesting without end, and maps with a key twice, are malformed', () => {
+test('excessive nesting and duplicate map keys are malformed', () => {
   for (const bytes of [new Uint8Array(200_000).fill(0x81), Uint8Array.from([0xa2, 0x61, 97, 1, 0x61, 97, 2])])
     assert.equal(decoded(ControlRequest, bytes), undefined);
 });
 
-test('what does not fit its own schema is not sent', () => {
+test('a message that fails its schema is not encoded', () => {
   assert.throws(() => encode(BlobRequest, { type: 'fetch', sha256: '../etc/passwd' }), { code: 'MALFORMED' });
 });
 
-test('a blob is named by 64 lower-case hexadecimal digits and nothing else', () => {
+test('a blob name must be exactly 64 lower-case hexadecimal digits', () => {
   for (const sha256 of ['', 'a'.repeat(63), 'A'.repeat(64), `../${'a'.repeat(61)}`, `${'a'.repeat(64)}\n`])
     assert.equal(decoded(BlobRequest, encodeCbor({ type: 'fetch', sha256 })), undefined, sha256);
 });
 
-test('a member is named by a peer id that libp2p can dial', () => {
+test('a member id must be a peer id that libp2p can dial', () => {
   const admit = (id: string) => check(ControlRequest, { type: 'admit', member: { ...newMemberOf('n'), id } });
   assert.ok(admit(peerId('a')).ok);
   for (const id of [
@@ -162,7 +162,7 @@ test('a member is named by a peer id that libp2p can dial', () => {
     assert.deepEqual(admit(id), { ok: false, error: '"member.id" must be a peer id such as 12D3KooW…' });
 });
 
-test('a refusal says which part is wrong and what it must be', () => {
+test('a validation error names the invalid part and the expected value', () => {
   const digest = { term: 1, master: 'a', commitIndex: 0, queued: 0, running: 0 };
   const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
   for (const [schema, value, said] of [
@@ -202,7 +202,7 @@ test('a refusal says which part is wrong and what it must be', () => {
     assert.deepEqual(check(schema, value), { ok: false, error: said });
 });
 
-test('gossip is heeded from members that speak for themselves', () => {
+test('gossip is accepted only from the member that it describes', () => {
   const bytes = encode(CapacityNotice, notice('a', 1));
   const members = (id: string) => id !== 'stranger';
   assert.deepEqual(judgeNotice('a', bytes, members), { verdict: 'accept', message: notice('a', 1) });
@@ -217,14 +217,14 @@ test('gossip is heeded from members that speak for themselves', () => {
   assert.equal(judgeDigest('b', encode(ClusterDigest, digest), members).verdict, 'reject');
 });
 
-test('a node of 1,024 runs can still tell its capacity', () => {
+test('a capacity notice with 1,024 runs fits in a gossip message', () => {
   const [share] = notice('a', 1).runs;
   assert.ok(share);
   const runs = Array.from({ length: 1024 }, (_, at) => ({ ...share, runId: String(at).padStart(32, '0') }));
   assert.ok(encode(CapacityNotice, { ...notice('a', 1), runs }).length < MAX_MESSAGE_BYTES);
 });
 
-test('a command carries the version of its format, and another version is no command', () => {
+test('a command starts with its format version, and an unknown version or a truncation decodes to null', () => {
   const command = { type: 'model-select', version: 1 } as const;
   const bytes = encodeCommand(command);
   assert.equal(bytes[0], 2);
@@ -233,7 +233,7 @@ test('a command carries the version of its format, and another version is no com
     assert.equal(decodeCommand(damaged), null);
 });
 
-test('a result of before users of runs, filters of calls, use and preparation were told is still read', () => {
+test('a run result from an older version, without the newer optional fields, still decodes', () => {
   const isolation = { user: 'nobody', limits: 'none', sandbox: 'none', network: true, pinned: true } as const;
   const end = { runId: 'r1', term: 1, attempt: 1, state: 'succeeded', error: null, atMs: 1 } as const;
   const { usage: _, preparedAtMs: __, ...result } = resultOf({ isolation });

@@ -65,11 +65,11 @@ async function proof(
   return [dialled, answered.ok ? null : answered.error];
 }
 
-test('who holds the token proves it to who knows its key, and is shown that it is known', async () => {
+test('the holder of a token and a member that knows its key authenticate each other', async () => {
   assert.deepEqual(await proof({}), [null, null]);
 });
 
-test('another token is wrong, whether its id is known or not', async () => {
+test('a wrong token is refused, whether or not its id is known', async () => {
   assert.deepEqual(await proof({ token: WRONG }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
   const mistaken: LookUp = () => ({ key: joinKey(WRONG), refusal: null });
   assert.deepEqual(await proof({}, { lookUp: mistaken }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
@@ -79,13 +79,13 @@ for (const [what, parties] of [
   ['relayed from another dialler', { dialler: 'M' }],
   ['relayed to another answerer', { answerer: 'M' }],
 ] as const) {
-  test(`a proof that is ${what} is wrong although the token is right`, async () => {
+  test(`a proof that is ${what} is refused although the token is right`, async () => {
     assert.deepEqual(await proof({ parties }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
   });
 }
 
 for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
-  test(`that a token is ${code} is told to who proves it, and to nobody else`, async () => {
+  test(`the refusal ${code} is disclosed only to a dialler that proves the token`, async () => {
     const lookUp = knows(TOKEN, code);
     assert.deepEqual(await proof({}, { lookUp }), [code, code]);
     assert.deepEqual(await proof({ token: WRONG }, { lookUp }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
@@ -95,7 +95,7 @@ for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
   });
 }
 
-test('a node that does not know yet what its cluster knows says so, and calls no token wrong', async () => {
+test('a node that has not caught up responds NOT_READY, and counts no failed proof', async () => {
   let judged = 0;
   const [near, far] = await streamPair();
   const reader = new StreamReader(far);
@@ -119,7 +119,7 @@ test('a node that does not know yet what its cluster knows says so, and calls no
   assert.deepEqual([dialled, judged], ['NOT_READY', 0]);
 });
 
-test('who calls in shows that it knows the token of who waits, and is shown that it is held', async () => {
+test('an inviting member and the invited node authenticate each other', async () => {
   const invited = async (lookUp: LookUp, token: string | null) => {
     const [near, far] = await streamPair();
     const reader = new StreamReader(far);
@@ -145,7 +145,7 @@ test('who calls in shows that it knows the token of who waits, and is shown that
   assert.deepEqual(await invited(mistaken, TOKEN), ['WRONG_TOKEN', 'WRONG_TOKEN']);
 });
 
-test('whoever knows all that members know of a token can not prove it', () => {
+test('the public key of a token is not enough to forge a proof', () => {
   const key = joinKey(TOKEN);
   const nonces = { dialler: new Uint8Array(32), answerer: new Uint8Array(32) };
   const transcript = transcriptOf('dialler', PARTIES, nonces);
@@ -161,7 +161,7 @@ async function hello(stream: Stream, nonce: Uint8Array) {
   await writeFrame(stream, encodeCbor({ nonce, purpose, about, bearer: BEARER.bearer }));
 }
 
-test('who answered can pass the proof on: it shows that this dialler proved this request to that answerer, no more', async () => {
+test('a forwarded proof verifies only for the same dialler, responder, purpose and request', async () => {
   const [near, far] = await streamPair();
   const [, shown] = await Promise.all([
     proveAsDialler(near, new StreamReader(near), BEARER, PARTIES),
@@ -178,7 +178,7 @@ test('who answered can pass the proof on: it shows that this dialler proved this
   assert.ok(!isProof(key, PARTIES, swapped));
 });
 
-test('a recorded proof, played again, is wrong: the answerer has another nonce', async () => {
+test('a replayed proof is refused, because the responder uses a new nonce', async () => {
   const ours = new Uint8Array(NONCE_BYTES).fill(5);
   let recorded: Uint8Array | null = null;
   for (const expected of ['proof', 'refusal']) {
@@ -196,7 +196,7 @@ test('a recorded proof, played again, is wrong: the answerer has another nonce',
   }
 });
 
-test('an answerer that sends the dialler its own proof back has proved nothing', async () => {
+test("a responder that reflects the dialler's proof is refused", async () => {
   const [near, far] = await streamPair();
   const reader = new StreamReader(far);
   const dialled = proveAsDialler(near, new StreamReader(near), BEARER, PARTIES);
@@ -207,7 +207,7 @@ test('an answerer that sends the dialler its own proof back has proved nothing',
   assert.equal(await dialled, 'WRONG_TOKEN');
 });
 
-test('who shows a wrong proof, or none, learns nothing that depends on the token', async () => {
+test('the response to an invalid proof does not depend on the token', async () => {
   for (const lookUp of [knows(TOKEN), knows(TOKEN, 'REVOKED'), knows(WRONG)]) {
     const [near, far] = await streamPair();
     const reader = new StreamReader(near);
@@ -240,7 +240,7 @@ test('neither the token nor its keys ever cross the wire', async () => {
     assert.equal(all.includes(Buffer.from(secret.subarray(0, 8))), false);
 });
 
-test('what is proved depends on every field, and fields can not run into each other', () => {
+test('the transcript depends on every field, and its field boundaries are unambiguous', () => {
   const nonce = fc.uint8Array({ minLength: 1, maxLength: 8 });
   const fields = fc.record({
     role: fc.constantFrom('dialler' as const, 'answerer' as const),
@@ -265,7 +265,7 @@ test('what is proved depends on every field, and fields can not run into each ot
   assert.ok(!isMac(key, bytes, new Uint8Array(31)) && !isSignature(key, bytes, new Uint8Array(31)));
 });
 
-test('nonsense in place of a hello is an error, not a crash', async () => {
+test('a hello with a nonce of the wrong length is malformed', async () => {
   for (const nonce of [new Uint8Array(), new Uint8Array(31), new Uint8Array(64)]) {
     const [near, far] = await streamPair();
     const answered = answer(far, knows(TOKEN));
@@ -274,7 +274,7 @@ test('nonsense in place of a hello is an error, not a crash', async () => {
   }
 });
 
-test('the request that follows is the one that was proved, of the same kind and content', async () => {
+test('a join request that differs from the proved one is not served', async () => {
   const [self, peer] = [peerId('joiner'), peerId('member')];
   const timers = { after: () => () => {} };
   const proved = { type: 'join', member: newMemberOf(self) } as const;

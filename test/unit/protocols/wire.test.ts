@@ -9,7 +9,7 @@ import { StreamReader } from '../../../protocols/wire/reader.ts';
 import { finishWriting, frame, write, writeAll, writeFrame } from '../../../protocols/wire/writer.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('a frame has its length before it in the fewest bytes, whatever it is made of', () => {
+test('a frame starts with the shortest varint of its total length', () => {
   const prefix = (...lengths: number[]) => {
     const parts = lengths.map((length) => new Uint8Array(length));
     const bytes = frame(...parts);
@@ -28,7 +28,7 @@ test('a length of more than five bytes is malformed', async () => {
   await assert.rejects(new StreamReader(far).frame(10), { code: 'MALFORMED' });
 });
 
-test('frames come out as they went in, however the bytes were cut', async () => {
+test('frames arrive intact however the bytes are chunked', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.uint8Array({ maxLength: 400 }), { maxLength: 8 }),
@@ -56,7 +56,7 @@ test('frames come out as they went in, however the bytes were cut', async () => 
   );
 });
 
-test('a frame over the limit, or cut short, is told apart from the end', async () => {
+test('an oversized frame is TOO_LARGE, and an incomplete one is TRUNCATED', async () => {
   const [near, far] = await streamPair();
   await writeFrame(near, new Uint8Array(11));
   await assert.rejects(new StreamReader(far).frame(10), { code: 'TOO_LARGE' });
@@ -66,7 +66,7 @@ test('a frame over the limit, or cut short, is told apart from the end', async (
   await assert.rejects(new StreamReader(right).frame(10), { code: 'TRUNCATED' });
 });
 
-test('a reader that is not read takes a bounded number of bytes, and all of them in the end', async () => {
+test('an idle reader buffers a bounded number of bytes, and loses none', async () => {
   const [near, far] = await streamPair({ capacity: 5, delay: 0 });
   const reader = new StreamReader(far);
   let held = 0;
@@ -90,14 +90,14 @@ test('a reader that is not read takes a bounded number of bytes, and all of them
   await sending;
 });
 
-test('a reset and a lost connection are errors, not ends', async () => {
+test('a reset stream is an error and not a normal end', async () => {
   const [near, far] = await streamPair();
   const reading = new StreamReader(far).chunk();
   near.abort(new Error('no more'));
   await assert.rejects(reading, (error: WireError) => error.code === 'RESET' || error.code === 'CLOSED');
 });
 
-test('a talk that takes too long, or whose caller gives up, throws its stream away', async () => {
+test('an exchange that times out or is cancelled aborts its stream', async () => {
   const clock = new FakeClock(1000);
   const [near] = await streamPair();
   const talk = within(near, 100, clock, () => new Promise<never>(() => {}));
@@ -117,7 +117,7 @@ test('a talk that takes too long, or whose caller gives up, throws its stream aw
   assert.equal(third.status, 'open');
 });
 
-test('an idle limit ends what stands still and nothing else', async () => {
+test('an idle limit aborts a stream only if it makes no progress', async () => {
   const clock = new FakeClock(1000);
   const [near] = await streamPair();
   const limit = new IdleLimit(near, 100, clock);

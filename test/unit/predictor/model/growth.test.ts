@@ -17,7 +17,7 @@ function known(size: number, bytesAt: (size: number) => number): KnownCurve {
 
 describe('how a working set grows', () => {
   for (const power of [0.5, 1, 2]) {
-    test(`two curves tell the power ${power}, and what a third size needs`, () => {
+    test(`two curves reveal growth with the power ${power}, and predict a third size`, () => {
       const bytesAt = (size: number): number => MIB * (size / 100) ** power;
       const [first, second] = [known(100, bytesAt), known(150, bytesAt)];
       const growth = growthBetween(first, second, ALL);
@@ -31,7 +31,7 @@ describe('how a working set grows', () => {
     });
   }
 
-  test('the power that decides is that which fills the ways', () => {
+  test('the deciding power is the one at which the working set fills the ways', () => {
     // 8 ways hold 1 MiB. At twice the size, 12 ways are full from the power 0.58 on, and 4 were already too few.
     const powers = decidingPowers(
       known(100, () => MIB),

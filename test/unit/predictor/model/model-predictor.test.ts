@@ -50,7 +50,7 @@ describe('the shipped model', () => {
 
   const bytesAt = (size: number): number => 16 * size;
 
-  test('agrees with what was measured at the size asked for', () => {
+  test('agrees with the measured points at the requested size', () => {
     const curve = curveOf(50_000, bytesAt, [1, 4, 7, 16]);
     const prediction = predictor.predict([curve], 50_000, GEOMETRY);
     assert.equal(prediction.mode, 'BENCHMARKED');
@@ -63,7 +63,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('chooses what a curve that is known in full needs', () => {
+  test('chooses the necessary ways for a fully measured curve', () => {
     // 800,000 bytes are 6.1 ways; with 6 of them 1.7 % of the accesses miss.
     const curve = curveOf(50_000, bytesAt);
     assert.equal(chooseWays(predictor.predict([curve], 50_000, GEOMETRY)).ways, 6);
@@ -71,7 +71,7 @@ describe('the shipped model', () => {
     assert.equal(chooseWays(predictor.predict([flat], 50_000, GEOMETRY)).ways, 1);
   });
 
-  test('is less sure of a size that was not measured, and gives a larger input no less', () => {
+  test('has a wider band at an unmeasured size, and gives a larger input at least as many ways', () => {
     const known = [curveOf(50_000, bytesAt)];
     const spread = ({ quantiles }: Prediction): number =>
       (quantiles.at(-1)?.slowdown ?? []).reduce((sum, high, i) => {
@@ -84,7 +84,7 @@ describe('the shipped model', () => {
     assert.ok(chooseWays(elsewhere).ways >= chooseWays(there).ways);
   });
 
-  test('serves machines with other ways, many or one', () => {
+  test('predicts for caches with other way counts and sizes', () => {
     const known = [curveOf(50_000, bytesAt)];
     for (const geometry of [
       { ways: 1, wayBytes: 2 ** 21 },
@@ -97,7 +97,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('knows nothing of a task without evidence, and little of one whose runs nothing held', () => {
+  test('is INOP without evidence, or with only runs whose ways were not enforced', () => {
     assert.equal(predictor.predict([], 1, GEOMETRY).mode, 'INOP');
     const run: MeasuredCurve = {
       inputSize: 50_000,
@@ -109,7 +109,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([run], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('places a task that was never benchmarked only by runs that leave little doubt', () => {
+  test('predicts for a task without a benchmark only if its runs are conclusive', () => {
     const runs = (missCost: number): MeasuredCurve => ({
       ...curveOf(50_000, bytesAt, [1, 2, 16], missCost),
       profiler: 'resctrl',
@@ -120,7 +120,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([once], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('whatever it is given: a sound prediction or none, never NaN, never a crash', () => {
+  test('returns a valid prediction or INOP for any input', () => {
     const anyNumber = fc.oneof(
       fc.double(),
       fc.double({ min: 1e-9, max: 1e3, noNaN: true }),
@@ -157,7 +157,7 @@ describe('the shipped model', () => {
   });
 });
 
-test('computes what TensorFlow computes, within float tolerance', async (t) => {
+test('plain inference matches TensorFlow within float tolerance', async (t) => {
   const loaded = await weights();
   const questions = (await shippedFamilies()).slice(0, 5).flatMap(({ curves, geometry }) => {
     const [first, second] = curves;
@@ -184,7 +184,7 @@ test('computes what TensorFlow computes, within float tolerance', async (t) => {
   assert.ok(worst < 1e-5);
 });
 
-test('columns that all rows share are counted once, and for as much', async () => {
+test('folding the shared columns into the bias does not change the result', async () => {
   const plain = new PlainNetworks(await weights());
   const known = [10_000, 50_000].map((size) => curveOf(size, (each) => 16 * each));
   const witnesses = chooseWitnesses(known, 80_000, GEOMETRY);
@@ -196,7 +196,7 @@ test('columns that all rows share are counted once, and for as much', async () =
     assert.ok(Math.abs(value - (apart[i] ?? 0)) < 1e-5);
 });
 
-test('layers of any width, and any number of rows after any other', () => {
+test('plain inference is correct for any layer widths and any sequence of row counts', () => {
   const network = (sizes: readonly number[], seed: number): Network => randomNetwork(sizes, randomFrom(seed));
   const width = fc.integer({ min: 1, max: 9 });
   fc.assert(

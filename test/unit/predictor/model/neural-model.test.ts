@@ -36,7 +36,7 @@ const otherWeights = (): Promise<Uint8Array> =>
   }));
 
 describe('the neural model', () => {
-  test('answers with the shipped weights from the start, and knows nothing of nothing', async () => {
+  test('starts with the bundled weights, and is INOP without evidence', async () => {
     await using model = await NeuralModel.open();
     const { name, version, sha256 } = model.info();
     assert.deepEqual([name, version], ['neural', 0]);
@@ -45,7 +45,7 @@ describe('the neural model', () => {
     assert.equal(model.predict([curve], 80_000, GEOMETRY).mode, 'ASSISTED');
   });
 
-  test('takes other weights into use, and goes back', async () => {
+  test('switches to other weights, and back to the bundled ones', async () => {
     await using model = await NeuralModel.open();
     const { sha256 } = model.info();
     const shipped = model.predict([curve], 80_000, GEOMETRY);
@@ -58,7 +58,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });
 
-  test('refuses weights that it can not use with a sentence, and goes on with those before', async () => {
+  test('refuses damaged or incompatible weights, and keeps the current ones', async () => {
     await using model = await NeuralModel.open();
     const before = model.predict([curve], 80_000, GEOMETRY);
     const damaged = await otherWeights();
@@ -76,7 +76,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), before);
   });
 
-  test('goes on with what ships where a cluster still has weights for the features of before', async () => {
+  test('keeps the bundled weights if a cluster has weights for feature version 1', async () => {
     await using model = await NeuralModel.open();
     const shipped = model.predict([curve], 80_000, GEOMETRY);
     const former = await weightsWith(({ thresholds }) => ({
@@ -115,7 +115,7 @@ describe('the neural model', () => {
     }));
   };
 
-  test('takes weights from before there were distances, which go by the columns that they knew', async () => {
+  test('weights for feature version 3 predict as if the later columns had zero weight', async () => {
     await using model = await NeuralModel.open();
     assert.ok(model.load(4, await formerWeights(3, true)).ok);
     const expected = model.predict([curve], 80_000, GEOMETRY);
@@ -123,7 +123,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), expected);
   });
 
-  test('takes weights from before there were footprints, which make nothing of them', async () => {
+  test('weights for feature version 2 load, and ignore footprints', async () => {
     await using model = await NeuralModel.open();
     const former = await formerWeights(2);
     const known = { ...curve, pages: 200 };
@@ -137,7 +137,7 @@ describe('the neural model', () => {
     assert.deepEqual(slowdownOf(known, grown), slowdown);
   });
 
-  test('a larger footprint at the size asked takes more cache', async () => {
+  test('a larger footprint at the requested size gets more ways', async () => {
     await using model = await NeuralModel.open();
     const known = { ...curve, pages: 200 };
     const waysWith = (pages: number): number => {
@@ -148,7 +148,7 @@ describe('the neural model', () => {
     assert.ok(twice > same, `${same} and ${twice} ways`);
   });
 
-  test('gives a training up when nobody wants it, and answers meanwhile', async () => {
+  test('predicts during a training, refuses a second one, and cancels on abort', async () => {
     await using model = await NeuralModel.open();
     const giveUp = new AbortController();
     const training = model.train({ tasks: TASKS, seed: 1 }, giveUp.signal);
@@ -165,7 +165,7 @@ describe('the neural model', () => {
     });
   });
 
-  test('says why it can not train, and may be asked again', async () => {
+  test('reports too little training data, and accepts another request afterwards', async () => {
     await using model = await NeuralModel.open();
     for (let i = 0; i < 2; i++) {
       const answer = await model.train({ tasks: [], seed: 1 }, new AbortController().signal);
@@ -173,7 +173,7 @@ describe('the neural model', () => {
     }
   });
 
-  test('ends its training when it is stopped, and starts no other', async () => {
+  test('stop() cancels a training, and no other can start', async () => {
     const model = await NeuralModel.open();
     const { signal } = new AbortController();
     const training = model.train({ tasks: TASKS, seed: 1 }, signal);

@@ -15,8 +15,8 @@ const weights: ModelWeights = {
   ],
 };
 
-describe('a weights file', () => {
-  test('gives back what was written, from any place in a larger buffer', () => {
+describe('the weights file', () => {
+  test('decodes what was encoded, at any offset in a buffer', () => {
     const bytes = encodeWeights(weights);
     assert.deepEqual(decodeWeights(bytes), { ok: true, value: weights });
     const larger = new Uint8Array(bytes.length + 3);
@@ -24,7 +24,7 @@ describe('a weights file', () => {
     assert.deepEqual(decodeWeights(larger.subarray(3)), { ok: true, value: weights });
   });
 
-  test('that is damaged anywhere is refused with a sentence', () => {
+  test('a flipped bit or a truncation is detected', () => {
     const bytes = encodeWeights(weights);
     for (let at = 8; at < bytes.length; at += 1) {
       const bad = Uint8Array.from(bytes);
@@ -37,7 +37,7 @@ describe('a weights file', () => {
     }
   });
 
-  test('of another program or version is told apart from a damaged one', () => {
+  test('another magic number is reported as a version mismatch', () => {
     const bytes = encodeWeights(weights);
     bytes.set(new TextEncoder().encode('FSCHEDW2'));
     const decoded = decodeWeights(bytes);
@@ -47,7 +47,7 @@ describe('a weights file', () => {
     );
   });
 
-  test('with more layers or networks than any model has is refused, small as it may be', () => {
+  test('too many layers or networks are refused, even in a small file', () => {
     const thin = { inputs: 1, outputs: 1, weights: new Float32Array(1), bias: new Float32Array(1) };
     const one = {
       mean: new Float32Array(1),
@@ -62,7 +62,7 @@ describe('a weights file', () => {
     assert.deepEqual([fits(16, 8), fits(17, 1), fits(1, 9)], [true, false, false]);
   });
 
-  test('with numbers that are none is refused though its checksum is right', () => {
+  test('NaN or a zero deviation is refused despite a valid checksum', () => {
     const [network] = weights.ensemble;
     const spoilt = { ...weights, mean: Float32Array.of(1, Number.NaN, 3), ensemble: [network ?? []] };
     assert.equal(decodeWeights(encodeWeights(spoilt)).ok, false);

@@ -28,8 +28,8 @@ const demands = fc.array(
   { minLength: 1, maxLength: 8 },
 );
 
-describe('ways when they are scarce', () => {
-  test('each function is in one class, and no more ways are lent than there are', () => {
+describe('dividing scarce ways', () => {
+  test('each function is in exactly one class, and the classes fit in the cache', () => {
     fc.assert(
       fc.property(demands, fc.integer({ min: 1, max: 10 }), (all, classes) => {
         const found = divideWays(
@@ -45,7 +45,7 @@ describe('ways when they are scarce', () => {
     );
   });
 
-  test('nobody has fewer ways than it was promised, as long as there are so many', () => {
+  test('every guarantee gets its own class and its ways, unless the guarantees exceed the cache', () => {
     fc.assert(
       fc.property(demands, (all) => {
         const found = divideWays(
@@ -65,7 +65,7 @@ describe('ways when they are scarce', () => {
     );
   });
 
-  test('who streams is shut in, and leaves the cache to who keeps something there', () => {
+  test('streaming functions are confined to one way', () => {
     const stream = demand(flat, { waiting: 0.9 });
     const found = divideWays([stream, demand(cliff(5)), demand(cliff(5)), stream], { ways: WAYS });
     const shut = found?.shares.find(({ members }) => members.includes(0));
@@ -79,7 +79,7 @@ describe('ways when they are scarce', () => {
     assert.ok((found?.shares.find(({ members }) => members.includes(0))?.ways ?? 0) >= 11);
   });
 
-  test('of two that are as slow the one that can be kept within what it is allowed is helped', () => {
+  test('of two equally slow functions, the one that would exceed its limit gets the ways', () => {
     // Nine more ways help both equally, but only one of them needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
@@ -92,15 +92,15 @@ describe('ways when they are scarce', () => {
     }
   });
 
-  test('without classes for all who were promised ways there is no way', () => {
+  test('there is no division if the guarantees need more classes than exist', () => {
     const all = [demand(flat, { promised: 1 }), demand(flat, { promised: 1 }), demand(flat)];
     assert.equal(divideWays(all, { ways: WAYS, classes: 2 }), null);
     assert.notEqual(divideWays(all, { ways: WAYS, classes: 3 }), null);
   });
 });
 
-describe('the best shares', () => {
-  test('are those of all that are possible', () => {
+describe('bestShares', () => {
+  test('finds the same cost as an exhaustive search', () => {
     const curves = fc.array(fc.array(fc.nat(9), { minLength: 6, maxLength: 6 }), {
       minLength: 1,
       maxLength: 3,
@@ -123,7 +123,7 @@ describe('the best shares', () => {
     );
   });
 
-  test('leave free what brings nothing', () => {
+  test('leaves useless ways free, and needs one way per function', () => {
     assert.deepEqual(bestShares([cliff(3), cliff(2)], WAYS)?.shares, [3, 2]);
     assert.equal(bestShares([flat, flat, flat], 2), null, 'each needs a way');
   });

@@ -31,15 +31,15 @@ const gains = tenant((ways) => 3 - (2 * ways) / WAYS);
 const streams = tenant(() => 1, 0.8);
 const computes = tenant(() => 1);
 
-describe('other policies', () => {
-  test('look-ahead sees the cliff behind ways that bring nothing (UCP)', () => {
+describe('the baseline policies', () => {
+  test("UCP's lookahead finds a cliff after a flat part", () => {
     const cliff = [9, 9, 9, 9, 1, 1, 1, 1];
     const slope = [9, 8, 7, 6.5, 6, 5.5, 5, 4.5];
     assert.deepEqual(lookAhead([cliff, slope], 8), [5, 3]);
     assert.deepEqual(lookAhead([cliff, slope], 5), [1, 4], 'it is out of reach');
   });
 
-  test('LFOC shuts streams in, with those that need little', () => {
+  test('LFOC confines streaming and light functions to one way', () => {
     const division = LFOC.divide([gains, streams, computes, gains], CACHE);
     assert.deepEqual(
       division.find(({ members }) => members.includes(1)),
@@ -53,7 +53,7 @@ describe('other policies', () => {
     assert.equal(division.length, 1);
   });
 
-  test('what was asked for is lent as it is, and overlaps when it is too much', () => {
+  test('requested ways are granted unchanged, and overlap if they exceed the cache', () => {
     const policy = asAsked('CASY');
     const [few, many] = [tenant(() => 1, 0, 3), tenant(() => 1, 0, 14)];
     assert.deepEqual(
@@ -87,7 +87,7 @@ describe('the benchmark of policies', () => {
     return benchmarkPolicies(options, { progress: () => {}, learn });
   };
 
-  test('the same seed gives the same figures, and the oracle is ahead of all', async () => {
+  test('the same seed gives the same figures, and no policy beats the oracle', async () => {
     const rows = await run(1);
     assert.deepEqual(await run(1), rows);
     assert.notDeepEqual(await run(2), rows);
@@ -103,7 +103,7 @@ describe('the benchmark of policies', () => {
     assert.match(policiesSvg(rows), /^<svg.*fsched, predicted.*<\/svg>\n$/s);
   });
 
-  test('options that are none are refused with a sentence', () => {
+  test('options have defaults, and an invalid one is refused by name', () => {
     assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0 is not an integer of at least 1/);
     assert.throws(() => parseOptions(['--seed', 'x']), /--seed x/);
     assert.equal(parseOptions(['--help']), 'help');
