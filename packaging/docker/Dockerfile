@@ -1,4 +1,4 @@
-# A node in a container, of the Debian package: "npm run package:deb packaging/docker" puts it here first.
+# A node image built from the Debian package. Run "npm run package:deb packaging/docker" first.
 FROM debian:bookworm-slim
 
 COPY fsched_*.deb /tmp/
@@ -14,7 +14,7 @@ VOLUME /var/lib/fsched
 EXPOSE 8200 8300
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s \
   CMD ["/usr/lib/fsched/bin/node", "-e", "fetch('http://127.0.0.1:8200/livez').then((answer) => process.exit(answer.ok ? 0 : 1))"]
-# It waits for its runs before it ends; "docker stop" kills after 10 s unless told otherwise.
+# The node waits for its runs before it exits, but "docker stop" kills it after 10 s by default.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/fsched"]
 CMD ["start"]

@@ -1,4 +1,4 @@
-# Three nodes on this machine, to try fsched: they share its caches and don't know it, so their ways are only counted.
+# Three local nodes for trying fsched. They share one cache without knowing it, so their ways are only accounted.
 #
 #   npm run package:deb packaging/docker
 #   (umask 077 && openssl rand -hex 32 > packaging/docker/join-token)
@@ -9,7 +9,7 @@ name: fsched
 x-node: &node
   build: .
   image: fsched
-  # Sandboxes are made of namespaces, mounts and a network of their own, which the profiles of Docker forbid.
+  # Sandboxes need their own namespaces, mounts and network, which Docker's default profiles forbid.
   cap_add: [SYS_ADMIN, NET_ADMIN]
   security_opt: ["apparmor=unconfined", "seccomp=unconfined"]
   secrets: [join-token]

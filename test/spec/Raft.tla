@@ -1,36 +1,37 @@
 ------------------------------------ MODULE Raft ------------------------------------
-(* Raft as node/consensus does it: what its nodes may do, not when. Each action names the function that it stands for.
+(* Raft as node/consensus implements it. It specifies what nodes may do, but not when. Each action names the function
+   that it models.
 
-   Appends, heartbeats and the word to take an image aren't kept as messages. Whatever a leader says of its log in a
-   term is a part of the log that it has in that term, which only grows: `reign` keeps that log, and a follower may be
-   reached by any part of it, at any time, in any order, again and again or never.
+   Appends, heartbeats and snapshot offers are not modelled as messages. Whatever a leader sends in a term is a part of
+   its log in that term, which only grows. `reign` records that log, and a follower may receive any part of it, at any
+   time, in any order, repeatedly or never.
 
-   What a node promises (a vote, what it acknowledges) counts only once its disk keeps the promise, and a crash takes
-   back the others. So a write that takes long is one that was done when it began: nobody sees the difference.
+   A node's promise (a vote or an acknowledgement) counts only once it is on disk, and a crash withdraws the others. A
+   slow write is therefore indistinguishable from one that completed when it began.
 
-   Left out: time and chance (anyone may lose patience at any moment), flow control, whose word counts
-   (`admission.ts`: any message may be lost as well), what commands say, damaged disks (`lost.ts`), and reads (`reads.ts`:
-   what they ask changes nothing). *)
+   Not modelled: time and randomness (any timeout may fire at any moment), flow control, the filtering of senders
+   (`admission.ts`: any message may be lost anyway), the content of commands, damaged disks (`lost.ts`), and reads
+   (`reads.ts`: their messages change no state). *)
 EXTENDS Integers, Sequences, FiniteSets
 
 CONSTANTS
   Node,
-  Term,     \* 1..n: as far as is looked
+  Term,     \* 1..n: the terms that are explored
   None,     \* no node, no leader, no configuration
-  Polite    \* FALSE: no pre-votes, and nobody upholds a leader. That allows more, and has fewer states.
+  Polite    \* FALSE: no pre-votes and no leader stickiness. That allows more behaviours, with fewer states.
 
 VARIABLES
-  \* What each node has in memory.
+  \* The volatile state of each node.
   term, vote, log, commit, role, leader,
-  \* What each node finds when it starts.
+  \* The durable state of each node.
   disk,
-  \* By term: its leader, and the log and commit index that this has or had in the term.
+  \* By term: its leader, and that leader's log and commit index in the term.
   reign,
-  requests,  \* for votes and pre-votes
-  votes,     \* and pre-votes that were given
+  requests,  \* vote and pre-vote requests
+  votes,     \* granted votes and pre-votes
   acks,      \* by node and term: how much of the log of that term's leader the node has acknowledged
-  told,      \* who was told to campaign at once, and in which term
-  highest    \* the highest term that anybody has been in
+  told,      \* the timeout-now messages: their recipient and term
+  highest    \* the highest term that any node has reached
 
 memory == <<term, vote, log, commit, role, leader>>
 said == <<reign, requests, votes, acks, told, highest>>
@@ -45,7 +46,7 @@ Highest(S) == IF S = {} THEN 0 ELSE CHOOSE a \in S : \A b \in S : b <= a
 
 LastTerm(l) == IF Len(l) = 0 THEN 0 ELSE l[Len(l)].term
 
-\* Up to where two logs are the same. Most are up to the end of the shorter one: TLC compares that faster.
+\* The length of the common prefix. It is usually the whole shorter log, which TLC compares faster.
 Agreed(a, b) ==
   LET shorter == Min(Len(a), Len(b))
       differs(k) == a[k] # b[k]
@@ -55,7 +56,7 @@ Agreed(a, b) ==
 Changes(l) == {k \in 1..Len(l) : l[k].configuration # None}
 ConfigurationAt(l, k) == IF k = 0 THEN [voters |-> {}, learners |-> {}] ELSE l[k].configuration
 
-\* The newest in the log is in force, committed or not (thesis, section 4.1).
+\* The newest configuration in the log applies, whether or not it is committed (thesis, section 4.1).
 Configuration(l) == ConfigurationAt(l, Highest(Changes(l)))
 IsMajority(nodes, voters) == 2 * Cardinality(nodes \cap voters) > Cardinality(voters)
 
@@ -70,8 +71,8 @@ Steps(c) ==
     \cup {with(c.voters, c.learners \ {n}) : n \in c.learners}
 
 ------------------------------------------------------------------------------------
-(* Promises, and the disk that keeps them (messages.ts, ORDER CONTRACT). A disk in a later term keeps all that was
-   promised in an earlier one: it was written after that, and the node never acts in that term again. *)
+(* Promises and their durability (messages.ts, ORDER CONTRACT). A disk in a later term keeps every promise of an
+   earlier term: it was written after the promise, and the node never acts in that term again. *)
 
 Memory(i) == [term |-> term[i], vote |-> vote[i], log |-> log[i], commit |-> commit[i]]
 
@@ -91,12 +92,12 @@ Acknowledged(i, t) == KeepsLog(disk[i], t, acks[i][t])
 
 Voters(pre, i, t) == {v.from : v \in {w \in votes : w.pre = pre /\ w.to = i /\ w.term = t /\ HasLeft(w)}}
 
-\* A write is done. `state` is what the node had in memory when the write began.
+\* A write completes. `state` is the node's memory at the start of the write.
 Save(i, state) ==
   /\ disk' = [disk EXCEPT ![i] = state]
   /\ UNCHANGED <<memory, said>>
 
-\* The node starts with what it finds; `before` is what its disk held when it was last heard.
+\* The node starts from `found`. `before` is what its disk held when it last sent anything.
 Start(i, before, found) ==
   /\ disk' = [disk EXCEPT ![i] = found]
   /\ term' = [term EXCEPT ![i] = found.term]
@@ -113,8 +114,8 @@ Start(i, before, found) ==
 
 Restart(i) == Start(i, disk[i], disk[i])
 
-\* images.ts and driver.ts, #catchUp: the state of another node after entry k, which that has applied, takes the place
-\* of the log up to there. What the log holds behind it stays if it holds entry k itself.
+\* Snapshot installation (driver.ts): another node's applied state after entry k replaces the log up to k. Later
+\* entries stay if the log contains entry k itself.
 Install(i, from, k, before) ==
   /\ k \in (commit[i] + 1)..commit[from]
   /\ LET image == SubSeq(log[from], 1, k)
@@ -126,20 +127,20 @@ Install(i, from, k, before) ==
 ------------------------------------------------------------------------------------
 (* Roles (roles.ts) *)
 
-\* becomeFollower, for a term that isn't below the node's own.
+\* becomeFollower, for a term that is not below the node's own.
 Follow(i, t, l) ==
   /\ term' = [term EXCEPT ![i] = t]
   /\ vote' = [vote EXCEPT ![i] = IF t > term[i] THEN None ELSE @]
   /\ role' = [role EXCEPT ![i] = "follower"]
   /\ leader' = [leader EXCEPT ![i] = IF Polite THEN l ELSE None]
 
-\* Any answer may bring a later term.
+\* Any response may carry a later term.
 HearTerm(i, t) ==
   /\ t \in (term[i] + 1)..highest
   /\ Follow(i, t, None)
   /\ UNCHANGED <<log, commit, disk, said>>
 
-\* A follower misses its leader, a candidate too many votes, a leader its majority, its disk or its own vote.
+\* A follower times out, a candidate lacks votes, or a leader loses its majority, its disk or its own vote.
 GiveUp(i) ==
   /\ role[i] # "follower" \/ leader[i] # None
   /\ Follow(i, term[i], None)
@@ -148,7 +149,7 @@ GiveUp(i) ==
 ------------------------------------------------------------------------------------
 (* Elections (elections.ts, transfer.ts) *)
 
-\* Also who loses its vote by an entry that isn't committed: nobody else may hold that entry (thesis, figure 4.6).
+\* A voter that an uncommitted entry removes may campaign too: no other node may have that entry (thesis, figure 4.6).
 MayCampaign(i) ==
   LET newest == Highest(Changes(log[i]))
       previous == Highest(Changes(log[i]) \ {newest})
@@ -178,7 +179,7 @@ GrantPreVote(i, r) ==
   /\ votes' = votes \cup {PreVote(i, r.from, r.term)}
   /\ UNCHANGED <<memory, disk, reign, requests, acks, told, highest>>
 
-\* startElection. There is no leader yet in a term that begins.
+\* startElection. A new term has no leader yet.
 StartElection(i, t, type) ==
   /\ t \in Term
   /\ term' = [term EXCEPT ![i] = t]
@@ -196,7 +197,7 @@ Campaign(i) ==
      ELSE MayCampaign(i)
   /\ StartElection(i, term[i] + 1, "vote")
 
-\* pursueTransfer: the chosen one has all, and all is committed.
+\* pursueTransfer: the successor has the whole log, and all of it is committed.
 TellToCampaign(i, to) ==
   /\ role[i] = "leader" /\ to # i /\ to \in Configuration(log[i]).voters
   /\ commit[i] = Len(log[i]) /\ Acknowledged(to, term[i]) >= Len(log[i])
@@ -210,7 +211,7 @@ ObeyLeader(i, t) ==
   /\ MayCampaign(i)
   /\ StartElection(i, t + 1, "transfer")
 
-\* onVoteRequest, after meetLaterTerm. Who has its leader's word is heard also by those who uphold that leader.
+\* onVoteRequest, including the step to a later term. A transfer request overrides leader stickiness.
 AnswerCandidate(i, r) ==
   LET isLater == r.term > term[i]
       grants == (isLater \/ IsFree(i, r.from)) /\ IsUpToDate(r, log[i])
@@ -230,14 +231,14 @@ IsElected(i) ==
 ------------------------------------------------------------------------------------
 (* The leader's log (roles.ts, proposals.ts, replication.ts) *)
 
-\* It acknowledges its own entries as any node does: they count once they are on its disk.
+\* The leader acknowledges its own entries like any node: they count once they are on its disk.
 AppendOwn(i, configuration) ==
   LET l == Append(log[i], [term |-> term[i], configuration |-> configuration])
   IN /\ log' = [log EXCEPT ![i] = l]
      /\ reign' = [reign EXCEPT ![term[i]] = [leader |-> i, log |-> l, commit |-> commit[i]]]
      /\ acks' = [acks EXCEPT ![i][term[i]] = Len(l)]
 
-\* becomeLeader, with the entry through which those of earlier terms are committed (section 8).
+\* becomeLeader, with the no-op entry that commits the entries of earlier terms (section 8).
 Lead(i) ==
   /\ IsElected(i)
   /\ role' = [role EXCEPT ![i] = "leader"]
@@ -259,7 +260,7 @@ ProposeChange(i, next) ==
   /\ AppendOwn(i, next)
   /\ UNCHANGED <<term, vote, commit, role, leader, disk, requests, votes, told, highest>>
 
-\* advanceCommit: only entries of the own term are counted (section 5.4.2), by the newest configuration.
+\* advanceCommit: counts only entries of the leader's own term (section 5.4.2), in the newest configuration.
 Commit(i, k) ==
   /\ role[i] = "leader"
   /\ k \in (commit[i] + 1)..Len(log[i])
@@ -277,7 +278,7 @@ Hear(i, t) ==
   /\ t >= term[i] /\ reign[t] # None /\ reign[t].leader # i
   /\ Follow(i, t, reign[t].leader)
 
-\* onAppend, for one that fits; k is where the logs agree from then on. Only a conflict deletes anything.
+\* onAppend, for a matching append. Afterwards the logs agree up to k. Only a conflict deletes entries.
 TakeAppend(i, t, k, c) ==
   /\ Hear(i, t)
   /\ k \in commit[i]..Len(reign[t].log)
@@ -287,7 +288,7 @@ TakeAppend(i, t, k, c) ==
   /\ acks' = [acks EXCEPT ![i][t] = Max(@, k)]
   /\ UNCHANGED <<disk, reign, requests, votes, told, highest>>
 
-\* onHeartbeat: the leader tells no more than what the follower has acknowledged. Also an append that doesn't fit.
+\* onHeartbeat: the commit index never exceeds what the follower has acknowledged. Also models a rejected append.
 TakeHeartbeat(i, t, c) ==
   /\ Hear(i, t)
   /\ c = commit[i] \/ c \in (commit[i] + 1)..Min(Len(log[i]), Min(reign[t].commit, Acknowledged(i, t)))
@@ -314,36 +315,36 @@ Begin(founders) ==
      /\ highest = 1
 
 ------------------------------------------------------------------------------------
-(* What must always hold (Raft, figure 3) *)
+(* Safety invariants (Raft paper, figure 3) *)
 
-\* At most one leader a term: nobody can be elected in one that has had a leader.
+\* At most one leader per term: no node can be elected in a term that has had a leader.
 ElectionSafety == \A i \in Node : IsElected(i) => reign[term[i]] = None
 
 OneVoteATerm ==
   \A v, w \in votes : (~v.pre /\ ~w.pre /\ v.from = w.from /\ v.term = w.term) => v.to = w.to
 
-\* Where two logs have an entry of the same term, they are the same up to there.
+\* If two logs have an entry with the same index and term, they are equal up to that entry.
 LogMatching ==
   \A i, j \in Node :
     LET agreed == Agreed(log[i], log[j])
     IN \A k \in (agreed + 1)..Min(Len(log[i]), Len(log[j])) : log[i][k].term # log[j][k].term
 
-\* What a leader committed is in the log of every leader of a later term.
+\* Every committed entry is in the log of every leader of a later term.
 LeaderCompleteness ==
   \A t, later \in Term :
     (t < later /\ reign[t] # None /\ reign[later] # None)
       => Agreed(reign[t].log, reign[later].log) >= reign[t].commit
 
-\* What one node has applied at an index, no other applies differently.
+\* No two nodes apply different entries at the same index.
 StateMachineSafety ==
   \A i, j \in Node : Agreed(log[i], log[j]) >= Min(commit[i], commit[j])
 
-\* No leader that a node will still hear contradicts what it has committed: 'contradicts-commit' means a lie or a loss.
+\* No leader that a node still accepts contradicts its commits, so 'contradicts-commit' means a lie or data loss.
 NobodyContradicts ==
   \A i \in Node, t \in Term :
     (t >= term[i] /\ reign[t] # None) => Agreed(log[i], reign[t].log) >= commit[i]
 
-\* core-state.ts starts with no other log.
+\* No entry has a later term than its node. core-state.ts refuses to start with such a log.
 NoLaterEntries == \A i \in Node : LastTerm(log[i]) <= term[i]
 
 Safety ==

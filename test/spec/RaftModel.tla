@@ -1,12 +1,12 @@
 ---------------------------------- MODULE RaftModel ----------------------------------
-(* Small clusters, of which every behaviour is looked at. The files *.cfg beside it say how small. *)
+(* Explores every behaviour of small clusters. The .cfg files in this directory set the bounds. *)
 EXTENDS Raft, TLC
 
 CONSTANTS
   Founders,    \* the first voters
-  Longest,     \* log
-  MostChanges, \* of members
-  Prompt       \* TRUE: what a node writes is on its disk before anybody does anything else
+  Longest,     \* the maximum log length
+  MostChanges, \* the maximum number of membership changes
+  Prompt       \* TRUE: each write reaches the disk before any other action
 
 Elections(i) ==
   \/ StartPreVote(i)
@@ -16,7 +16,7 @@ Elections(i) ==
   \/ \E t \in Term : HearTerm(i, t)
   \/ \E r \in requests : GrantPreVote(i, r) \/ AnswerCandidate(i, r)
 
-\* Without politeness anybody campaigns at any time: nobody has to be told.
+\* If Polite is FALSE, any node may campaign at any time, so transfers add nothing.
 Handovers(i) == Polite /\ (\E n \in Node : TellToCampaign(i, n) \/ \E t \in Term : ObeyLeader(i, t))
 
 Replication(i) ==
@@ -32,7 +32,7 @@ Membership(i) ==
 
 IsBehind(i) == disk[i] # Memory(i)
 
-\* Who loses nothing by a crash has just given up.
+\* A crash that loses no state is the same as GiveUp.
 Crashes(i) == IsBehind(i) /\ Restart(i)
 
 Images(i) == \E from \in Node, k \in 1..Longest : Install(i, from, k, disk[i])
@@ -46,7 +46,7 @@ Next ==
 
 Alike == Permutations(Founders)
 
-\* States are told apart by what can still come of them: no node goes back behind the term on its disk.
+\* The view omits messages that can no longer have an effect: no node returns to a term below the one on its disk.
 Leads(t) == \E i \in Node : term[i] = t /\ role[i] = "leader"
 IsAhead(r) == IF r.type = "pre-vote" THEN disk[r.from].term < r.term ELSE \E i \in Node : disk[i].term <= r.term
 Relevant ==

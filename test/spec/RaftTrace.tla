@@ -1,11 +1,11 @@
 ---------------------------------- MODULE RaftTrace ----------------------------------
-(* Whether what real cores did is what Raft.tla allows. `recorder.ts` writes down each step of each core as the actions
-   that it claims to be, and the state that it came to. A trace is followed to its end, or refused at a line. *)
-EXTENDS Recorded, TLC \* Raft, and `Traces`, which tlc.ts writes there
+(* Checks that Raft.tla allows what real cores did. `recorder.ts` records each step of each core as a list of actions
+   and the resulting state. TLC follows a trace to its end, or rejects it at a line. *)
+EXTENDS Recorded, TLC \* tlc.ts generates Recorded, which extends Raft and defines `Traces`
 
 VARIABLES
   trace, line,
-  writes  \* of each node, issued and not known to be on disk: [number, state]
+  writes  \* by node, the writes that are not yet known to be durable: [number, state]
 
 here == <<trace, line>>
 
@@ -14,14 +14,14 @@ State(i) ==
     role |-> IF role[i] = "pre-candidate" THEN "candidate" ELSE role[i],
     lastIndex |-> Len(log[i]), lastTerm |-> LastTerm(log[i]) ]
 
-\* What may be on the disk of a node whose power was cut, or which stopped: of the writes under way the first ones.
+\* The possible disks after a power cut or a stop: any prefix of the node's pending writes may have completed.
 Found(i) == {disk[i]} \cup {writes[i][k].state : k \in DOMAIN writes[i]}
 
 Asked(e, type) ==
   {r \in requests : r.type = type /\ r.from = e.from /\ r.term = e.term
                     /\ r.lastIndex = e.lastIndex /\ r.lastTerm = e.lastTerm}
 
-\* The image of the state that a log begins with may know more to be committed than the last write did.
+\* The snapshot at the start of a log may have a higher commit index than the last write.
 Restarts(i, c) ==
   \E found \in Found(i) :
     /\ c \in found.commit..Max(found.commit, commit[i])
@@ -74,7 +74,7 @@ Next ==
        /\ Writes(e)
        /\ e.state # None => (State(e.node) = e.state)'
 
-\* A constraint, so that it is looked at for each line. tlc.ts reads how far each trace was followed. What is to hold at
-\* all times is remembered until the end.
+\* This is a constraint, so that TLC evaluates it for each line. tlc.ts reads from its output how far each trace was
+\* followed. Safety is checked only at the end, because the state retains the history that it needs.
 Told == (line > Len(Traces[trace].events) => Safety) => PrintT(<<"followed", trace, line - 1>>)
 ======================================================================================
