@@ -332,20 +332,20 @@ async function wrongProof(stranger: HostilePeer, node: DaemonProcess): Promise<v
 
 export const ATTACKS: readonly Attack[] = [
   {
-    name: 'garbage of a stranger on every protocol',
+    name: 'garbage from an unauthenticated peer on every protocol',
     run: async ({ nodes }) => {
       await using stranger = await HostilePeer.stranger();
       await garbage(nodes, stranger);
     },
   },
-  { name: 'connections of strangers, silent ones and of ever new ids', run: connections },
-  { name: 'wrong proofs of the token', run: wrongProofs },
+  { name: 'a flood of idle sockets and unauthenticated peers', run: connections },
+  { name: 'wrong proofs of the join token', run: wrongProofs },
   {
-    name: 'garbage of a member on every protocol',
+    name: 'garbage from a member on every protocol',
     run: ({ nodes, traitor }) => garbage(nodes, traitor),
   },
   {
-    name: 'mutated calls of a member',
+    name: 'corrupted requests from a member',
     run: ({ nodes, traitor }) => {
       const requests = mutatedRequests(100);
       return everywhere(nodes, traitor, (connection) =>
@@ -353,12 +353,12 @@ export const ATTACKS: readonly Attack[] = [
       );
     },
   },
-  { name: 'consensus frames of absurd terms, and of none', run: consensusFrames },
-  { name: 'forged orders, reports and questions', run: forgedOrders },
+  { name: 'consensus frames with absurd terms or random bytes', run: consensusFrames },
+  { name: 'forged dispatches, reports and queries', run: forgedOrders },
   { name: 'forged admissions', run: forgedAdmissions },
-  { name: 'files that nobody announced', run: pushes },
-  { name: 'HTTP over the mesh with a token that is none, and what is no HTTP', run: http },
-  { name: 'lies in gossip', run: (field) => gossip(field, lies(field)) },
+  { name: 'pushes of unannounced files', run: pushes },
+  { name: 'HTTP over the mesh with an invalid token or random bytes', run: http },
+  { name: 'false claims in gossip', run: (field) => gossip(field, lies(field)) },
   { name: 'a flood of gossip', run: (field) => gossip(field, flood(field)) },
-  { name: 'many streams in the middle of large frames', run: halfFrames },
+  { name: 'many streams that stall within large frames', run: halfFrames },
 ];

@@ -19,20 +19,20 @@ export function describeResctrl(label: string, open: OpenSubject): void {
           await body(bench, test);
         });
       });
-    check('tells a machine that makes sense', tellsMachine);
-    check('starts a group shareable, with ways and without threads', startsGroups);
-    check('holds the masks that are written', holdsMasks);
-    check('refuses wrong schemata and keeps the old', refusesSchemata);
+    check('reports a consistent topology', tellsMachine);
+    check('creates a shareable group with ways and without threads', startsGroups);
+    check('stores the masks that are written', holdsMasks);
+    check('refuses invalid schemata and keeps the previous ones', refusesSchemata);
     check('checks all lines before it applies one', checksAllLines);
     check('refuses an exclusive group that overlaps', refusesOverlap);
     check('keeps others out of an exclusive group', keepsOthersOut);
     check('moves threads, and children with them', movesThreads);
-    check('hands the threads of a removed group to the root group', handsBack);
-    check('refuses what is no thread', refusesNonThreads);
+    check('returns the threads of a removed group to the root group', handsBack);
+    check('refuses invalid thread ids', refusesNonThreads);
     check('permits groups at the top only', permitsTopOnly);
-    check('runs out of CLOSIDs, and has one again', runsOutOfClosids);
-    check('counts in monitor groups', countsInMonitors);
-    check('narrows memory bandwidth', narrowsBandwidth);
+    check('runs out of CLOSIDs, and reuses a freed one', runsOutOfClosids);
+    check('reports occupancy for monitor groups', countsInMonitors);
+    check('limits memory bandwidth', narrowsBandwidth);
   });
 }
 

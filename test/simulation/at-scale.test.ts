@@ -20,8 +20,8 @@ test('the same seed gives exactly the same simulated day, and another seed a dif
 
 describe('the queue stays bounded and no accepted run is lost when', () => {
   for (const [fault, what] of [
-    ['vanishing', 'nodes vanish in the midst of their runs'],
-    ['lying', 'nodes say that they have more than they have'],
+    ['vanishing', 'nodes crash during their runs'],
+    ['lying', 'nodes advertise more capacity than they have'],
     ['slow', 'a node is a hundred times slower'],
     ['clocks', 'clocks are minutes apart'],
   ] as const)

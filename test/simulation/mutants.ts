@@ -29,13 +29,13 @@ export interface Mutant {
 
 export const MUTANTS: readonly Mutant[] = [
   {
-    name: 'placements that are on their way into the tables hold no ways',
+    name: 'placements that are proposed but not yet applied reserve no ways',
     file: 'node/scheduler/capacity/pending-placements.ts',
     find: 'return this.#lent;',
     replace: 'return new LentWays();',
   },
   {
-    name: 'a plan lends the ways of one step to the next again',
+    name: 'a plan allocates the same ways in two of its steps',
     file: 'node/scheduler/plan.ts',
     find: 'offers.lend(demand, placement);',
     replace: '',
@@ -56,7 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 7,
   },
   {
-    name: 'a run asks for more ways than a domain can lend',
+    name: 'a run gets more ways than its domain can allocate',
     file: 'node/scheduler/capacity/offers.ts',
     find: 'const ways = Math.min(all, freeWays + lentThere);',
     replace: 'const ways = all;',
@@ -100,7 +100,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: 's.votedFor === from || (true',
   },
   {
-    name: 'appends are taken without looking at what precedes them (section 5.3)',
+    name: 'appends are accepted without checking the previous entry (section 5.3)',
     file: 'node/consensus/following.ts',
     find: 'if (s.log.termAt(previousIndex) !== previousTerm) {',
     replace: 'if (s.log.termAt(previousIndex) === null) {',
@@ -128,7 +128,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 7,
   },
   {
-    name: 'membership steps before the first commit of the term, and several at once',
+    name: 'membership changes overlap, or precede the first commit of the term',
     file: 'node/consensus/proposals.ts',
     find: 's.log.termAt(s.commitIndex) !== s.term || s.configurations.index > s.commitIndex',
     replace: 'false',
@@ -142,7 +142,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 527,
   },
   {
-    name: 'lagging terms are met with silence (etcd-io/etcd#8501)',
+    name: 'messages with a stale term get no response (etcd-io/etcd#8501)',
     file: 'node/consensus/core.ts',
     find: '    answerEarlierTerm(s, from, message);\n',
     replace: '',
@@ -155,27 +155,27 @@ export const MUTANTS: readonly Mutant[] = [
     replace: '',
   },
   {
-    name: 'what a log has forgotten is held against the leader',
+    name: 'an append that overlaps compacted entries is treated as a conflict',
     file: 'node/consensus/following.ts',
     find: 'index >= s.log.baseIndex;',
     replace: 'index >= 0;',
     from: 10,
   },
   {
-    name: 'the state of an entry is told with a configuration that came after it',
+    name: 'a snapshot records a configuration from after its index',
     file: 'node/consensus/core.ts',
     find: 'configuration: configurations.at(index)',
     replace: 'configuration: configurations.newest',
     from: 699,
   },
   {
-    name: 'who needs what the log has forgotten is not told so',
+    name: 'a follower that needs compacted entries is offered no snapshot',
     file: 'node/consensus/replication.ts',
     find: "    s.send(to, { type: 'install', index: s.log.baseIndex });\n",
     replace: '',
   },
   {
-    name: 'voters uphold a leader against whom it chose itself (thesis, section 3.10)',
+    name: 'voters refuse the successor that their leader chose (thesis, section 3.10)',
     file: 'node/consensus/core.ts',
     find: "    case 'vote-request':\n      if (upholdsLeader",
     replace: "    case 'vote-request':\n    case 'transfer-vote-request':\n      if (upholdsLeader",
@@ -187,7 +187,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: 'false',
   },
   {
-    name: 'a leader reads by answers to an earlier question (thesis, section 6.4)',
+    name: 'a leader confirms a read with responses to an earlier round (thesis, section 6.4)',
     file: 'node/consensus/reads.ts',
     find: 's.progress.get(id)?.answeredRound === s.round,',
     replace: '(s.progress.get(id)?.answeredRound ?? 0) > 0,',
@@ -229,7 +229,7 @@ export const MUTANTS: readonly Mutant[] = [
     hostility: 'removed',
   },
   {
-    name: 'a removed voter stays one by what it said while it was one',
+    name: 'a removed voter keeps its vote through a configuration that it announced earlier',
     file: 'node/consensus/admission.ts',
     find: 'const ids = new Set(ownIds(s));',
     replace: 'const ids = new Set([...ownIds(s), ...s.vouched.keys()]);',
@@ -243,21 +243,21 @@ export const MUTANTS: readonly Mutant[] = [
     hostility: 'learner',
   },
   {
-    name: 'the word of a learner brings a later term',
+    name: 'a message from a learner advances the term',
     file: 'node/consensus/admission.ts',
     find: 'message.term <= s.term || mayRaiseTerm(s, from, message.term)',
     replace: 'true',
     hostility: 'learner',
   },
   {
-    name: 'voters are believed whoever names them',
+    name: 'a list of voters is accepted from any sender',
     file: 'node/consensus/admission.ts',
     find: 'for (const id of ids) for (const other of s.vouched.get(id)?.voters ?? []) ids.add(other);',
     replace: 'for (const { voters } of s.vouched.values()) for (const other of voters) ids.add(other);',
     hostility: 'outsider',
   },
   {
-    name: 'a node that is behind is told of no later voters',
+    name: 'a lagging node is not sent the newer voters',
     file: 'node/consensus/admission.ts',
     find: 'if (!isLater({ index, term }, asked)) return;',
     replace: 'if (!isLater({ index, term }, asked) || asked.index > 0) return;',
@@ -271,7 +271,7 @@ export const MUTANTS: readonly Mutant[] = [
     hostility: 'lying voter',
   },
   {
-    name: 'entries are taken out of order',
+    name: 'entries are accepted out of order',
     file: 'node/consensus/admission.ts',
     find: "message.type === 'append' && !isSound(message) ? 'unsound-append' : null",
     replace: 'null',
@@ -279,7 +279,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 11,
   },
   {
-    name: 'any term is taken over',
+    name: 'an implausibly high term is adopted',
     file: 'node/consensus/terms.ts',
     find: 'term <= Math.max(nowMs, PLENTY)',
     replace: 'true || nowMs > PLENTY',
@@ -293,7 +293,7 @@ export const MUTANTS: readonly Mutant[] = [
     hostility: 'silent',
   },
   {
-    name: 'a new master brings nothing that an earlier one has placed',
+    name: 'a new master does not dispatch runs that an earlier one placed',
     isWhole: true,
     file: 'node/master/runs/reconciler.ts',
     find: '!isOfBefore(run))\n        await this.#deps.dispatcher.send(run);',

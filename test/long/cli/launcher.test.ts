@@ -22,7 +22,7 @@ if (process.argv[2] === 'wait') {
   });
   setInterval(() => {}, 1000);
 }
-// Said last: who reads it may send signals from then on.
+// Printed after the handlers are installed, so the test may send signals once it has read this.
 console.log(JSON.stringify({ version: process.versions.node, args: process.argv.slice(2) }));
 if (process.argv[2] === 'start') console.log(JSON.stringify([process.pid, process.env.MALLOC_ARENA_MAX]));
 if (process.argv[2] === 'exit') process.exit(Number(process.argv[3]));

@@ -43,7 +43,7 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
   });
 
   for (const [what, wishes, trusting, sentence] of [
-    ['nobody trusted vouches for', {}, false, /not trusted .*--ca-file FILE/],
+    ['has an untrusted issuer', {}, false, /not trusted .*--ca-file FILE/],
     ['has expired', { days: -1 }, true, /has expired: renew it/],
     ['is for another name', { names: 'DNS:other.example' }, true, /host name 127\.0\.0\.1/],
   ] as const) {
