@@ -1,4 +1,6 @@
-/** Chooses the node that a diagnostic command examines: the one named, the user's running node, or the packaged one. */
+/**
+ * Chooses the node that a diagnostic command examines: the one named, the user's running node, or the packaged one.
+ */
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { defaultDataDir, type Environment, type NodeConfig, readHost } from '../node/config/config.ts';

@@ -1,4 +1,7 @@
-/** Replaces the endpoints that a server message mentions with the equivalent commands, whatever the wording around them. */
+/**
+ * Replaces the endpoints that a server message mentions with the equivalent commands, whatever the wording around
+ * them.
+ */
 
 /** The command that shows the same as GET on each path. */
 const COMMANDS: Readonly<Record<string, string>> = {

@@ -1,4 +1,6 @@
-/** `--secret` and `--secret-env`. Values come from files and never from the command line, where others could see them. */
+/**
+ * `--secret` and `--secret-env`. Values come from files and never from the command line, where others could see them.
+ */
 import { isUtf8 } from 'node:buffer';
 import { Option } from 'commander';
 import { readSmallBytes } from '../node/os/small-file.ts';

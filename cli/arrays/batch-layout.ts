@@ -71,7 +71,9 @@ export function layoutNotes(text: string, table: CsvTable): readonly string[] {
   ];
 }
 
-/** Rows with a label such as "Total" beside a number, and a last row with a column's sum and a gap instead of a label. */
+/**
+ * Rows with a label such as "Total" beside a number, and a last row with a column's sum and a gap instead of a label.
+ */
 function totalsOf({ rows }: CsvTable): readonly CsvRow[] {
   const isLabelled = ({ cells }: CsvRow): boolean =>
     TOTALS_LABEL.test(cells.find((cell) => cell !== '') ?? '') && cells.some(looksNumeric);

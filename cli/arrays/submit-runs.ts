@@ -1,4 +1,6 @@
-/** Submits items as separate runs, where no array is possible. If it stops early, it says which items were accepted. */
+/**
+ * Submits items as separate runs, where no array is possible. If it stops early, it says which items were accepted.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Submission } from '../../client/index.ts';
 import { type ApiFlags, repeatable } from '../api-command.ts';

@@ -45,7 +45,7 @@ export async function deployCode(
   if (plan !== null) await confirmDrops([plan], { report, asks });
   onStart?.();
   const deployed = await awaitDeployment((headers) => client.post('/functions', { body, headers }), report);
-  // Of the plan's warnings, only the one about dropped settings has been shown.
+  // The only warning of the plan that has been shown is the one about dropped settings.
   const shown = plan?.dropped.join(', ');
   const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
   for (const line of summarize({ ...deployed, warnings })) report(line);

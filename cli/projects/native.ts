@@ -1,4 +1,6 @@
-/** Turns an fsched.json with a `functions` map into a plan. Unlike in the other formats, an unknown key is an error. */
+/**
+ * Turns an fsched.json with a `functions` map into a plan. Unlike in the other formats, an unknown key is an error.
+ */
 
 import { posix } from 'node:path';
 import Type, { type TObject } from 'typebox';

@@ -5,7 +5,7 @@ import type { PlannedFunction } from './plan.ts';
 export interface Question {
   /** The name for `--param`. */
   readonly key: string;
-  /** What the value is. */
+  /** A description of the value, for the prompt. */
   readonly about: string;
   readonly secret: boolean;
 }
@@ -75,7 +75,10 @@ export class Reading {
     return answer?.value;
   }
 
-  /** The user's value, or a placeholder, so that one pass finds every question. A plan with questions is never deployed. */
+  /**
+   * The user's value, or a placeholder, so that one pass finds every question. A plan with questions is never
+   * deployed.
+   */
   ask(key: string, about: string, secret = false): string {
     if (secret) this.markSecret();
     const given = this.given(key);

@@ -16,8 +16,8 @@ const KINDS = new Map<number, Member['kind']>([
 /** Stored and Deflate. */
 const METHODS: readonly number[] = [0, 8];
 /**
- * A zip does not name its code page. The default is 437, whose letters Western Windows (850) shares. Names in other code
- * pages come out of it with symbols, with long runs of accents or, for katakana, with every other letter an â.
+ * A zip does not name its code page. The default is 437, whose letters Western Windows (850) shares. Names in other
+ * code pages come out of it with symbols, with long runs of accents or, for katakana, with every other letter an â.
  */
 const MISREAD_NAME = /[^ -~À-ÖØ-öø-ÿªº°]|[^ -~]{4}|â.â/;
 

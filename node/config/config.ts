@@ -45,7 +45,9 @@ export interface NodeConfig {
   readonly tlsKey: string | null;
   /** Host names that REST accepts besides IP addresses and localhost, such as a reverse proxy's. @default [] */
   readonly allowedHost: readonly string[];
-  /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
+  /**
+   * Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto
+   */
   readonly proxyTimeout: number | 'auto' | null;
   /** REST requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;

@@ -1,6 +1,6 @@
 /**
- * Collects the operator's registry, proxy and CA settings for a build. Only listed settings pass. They travel by value,
- * because the build runs as another user and cannot read the daemon's home directory.
+ * Collects the operator's registry, proxy and CA settings for a build. Only listed settings pass. They travel by
+ * value, because the build runs as another user and cannot read the daemon's home directory.
  */
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
@@ -30,7 +30,9 @@ export class OperatorSettings implements InstallerSettings {
   readonly variables: Record<string, string> = {};
   readonly files: Record<string, string> = {};
   readonly readOnly = new Set<string>();
-  /** Whether the build uses the node's proxy. The operator's proxy settings then go to `upstream`, not to the build. */
+  /**
+   * Whether the build uses the node's proxy. The operator's proxy settings then go to `upstream`, not to the build.
+   */
   readonly isProxied: boolean;
   readonly upstream: UpstreamSettings;
   /** The URLs of the registries that the settings name. */

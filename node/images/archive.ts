@@ -1,6 +1,6 @@
 /**
- * Reads an image archive: an OCI layout in a tar file, or the output of `docker save`. Only the tar headers are walked,
- * because a node later needs the position of each layer, and tar libraries do not report positions.
+ * Reads an image archive: an OCI layout in a tar file, or the output of `docker save`. Only the tar headers are
+ * walked, because a node later needs the position of each layer, and tar libraries do not report positions.
  */
 import { hash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';

@@ -129,7 +129,9 @@ function checkNames({ name, kind, target }: Member): void {
   }
 }
 
-/** The function's user owns nothing, so all files are readable by all. Owners, setuid bits and attributes are dropped. */
+/**
+ * The function's user owns nothing, so all files are readable by all. Owners, setuid bits and attributes are dropped.
+ */
 async function writeContent(path: string, member: Member, onUsage: (bytes: number) => void): Promise<void> {
   const file = openSync(path, 'wx', 0o600);
   try {

@@ -1,4 +1,6 @@
-/** GET requests of a pull. A tenant chooses the registry, so each connection and each redirect obeys the dial rules. */
+/**
+ * GET requests of a pull. A tenant chooses the registry, so each connection and each redirect obeys the dial rules.
+ */
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { isIP } from 'node:net';

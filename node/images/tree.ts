@@ -116,7 +116,9 @@ export class ImageTree {
     for (const name of directory.children.keys()) this.#hide(directory, name);
   }
 
-  /** Resolves a path as the kernel would in the finished root. With `creates`, each missing part becomes a directory. */
+  /**
+   * Resolves a path as the kernel would in the finished root. With `creates`, each missing part becomes a directory.
+   */
   #walk(parts: readonly string[], creates: boolean): { node: TreeNode; path: string[] } | null {
     const pending = parts.toReversed();
     const trail: { name: string; directory: Directory }[] = [];

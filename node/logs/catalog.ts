@@ -1,7 +1,7 @@
 /**
  * Decides which stored directory belongs to which function. While the node applies commands one by one, it sees every
- * deletion. After a restart or a snapshot it may have missed one, so a directory counts only once one of its task ids is
- * found in the table. A later function or tenant of the same name therefore never gets an earlier one's directory.
+ * deletion. After a restart or a snapshot it may have missed one, so a directory counts only once one of its task ids
+ * is found in the table. A later function or tenant of the same name therefore never gets an earlier one's directory.
  */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';

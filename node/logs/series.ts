@@ -1,6 +1,6 @@
 /**
- * An append-only sequence of records: a queue in memory, then segment files of JSON lines. A segment is never appended to
- * after a restart or a failed write, so a torn line can only be the last of its file.
+ * An append-only sequence of records: a queue in memory, then segment files of JSON lines. A segment is never appended
+ * to after a restart or a failed write, so a torn line can only be the last of its file.
  */
 import { appendFile, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -114,7 +114,9 @@ export class Series {
     return blocks;
   }
 
-  /** Writes what is queued now. If it throws, the rest stays queued. Calls must not overlap with each other or `evict`. */
+  /**
+   * Writes what is queued now. If it throws, the rest stays queued. Calls must not overlap with each other or `evict`.
+   */
   async write(limits: SegmentLimits): Promise<void> {
     for (let left = this.#queue.length; left > 0; ) left -= await this.#writeSome(limits);
     this.#markDropped();

@@ -1,6 +1,7 @@
 /**
- * Moves queued records to disk in the background, and enforces the limits on age and size. It has one file operation in
- * progress at a time, which leaves the thread pool to the Raft log. A caller never waits: a full queue drops the record.
+ * Moves queued records to disk in the background, and enforces the limits on age and size. It has one file operation
+ * in progress at a time, which leaves the thread pool to the Raft log. A caller never waits: a full queue drops the
+ * record.
  */
 import { Mutex } from '../lib/mutex.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';

@@ -1,7 +1,7 @@
 /**
  * Publishes replies and dead letters, on other connections than the consumer's. The broker closes a channel over a
- * forbidden publication, and stops reading from a publisher during a memory or disk alarm. On the consumer's connection,
- * the first would requeue every message in progress, and the second would hold back all acknowledgements.
+ * forbidden publication, and stops reading from a publisher during a memory or disk alarm. On the consumer's
+ * connection, the first would requeue every message in progress, and the second would hold back all acknowledgements.
  */
 import { randomUUID } from 'node:crypto';
 import type { ConfirmChannel } from 'amqplib';

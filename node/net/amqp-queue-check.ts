@@ -1,7 +1,7 @@
 /**
- * Checks that a trigger can consume a queue. AMQP has no request for a queue's type or a user's permissions, and a trial
- * delivery would count against a message's delivery limit. RabbitMQ answers both questions when a consumer asks for a
- * stream offset: it checks the permission first, and then refuses the argument for every other type of queue.
+ * Checks that a trigger can consume a queue. AMQP has no request for a queue's type or a user's permissions, and a
+ * trial delivery would count against a message's delivery limit. RabbitMQ answers both questions when a consumer asks
+ * for a stream offset: it checks the permission first, and then refuses the argument for every other type of queue.
  */
 import { ACCESS_REFUSED, type Link, onSpareChannel, PRECONDITION_FAILED, replyCodeOf } from './amqp-link.ts';
 

@@ -1,7 +1,7 @@
 /**
  * Receives and sends a message's properties as bytes. amqplib's codec rounds 64-bit integers, changes numeric types,
- * replaces binary strings and cannot encode more than 64 KiB of headers. It has no public way around that, so this file
- * uses internals of the pinned version; the trigger tests compare the bytes through a real broker.
+ * replaces binary strings and cannot encode more than 64 KiB of headers. It has no public way around that, so this
+ * file uses internals of the pinned version; the trigger tests compare the bytes through a real broker.
  */
 import type { ChannelModel, ConfirmChannel, Message } from 'amqplib';
 

@@ -36,8 +36,8 @@ export interface Broker {
   /** Rejects unless a trigger can work with these queues and permissions. Takes no message from the queue. */
   check(): Promise<void>;
   /**
-   * Starts a session. The returned signal aborts, with an `Error` as its reason, when the session ends. The broker then
-   * requeues unsettled deliveries.
+   * Starts a session. The returned signal aborts, with an `Error` as its reason, when the session ends. The broker
+   * then requeues unsettled deliveries.
    */
   consume(onDelivery: (delivery: Delivery) => void): Promise<AbortSignal>;
 }

@@ -95,7 +95,9 @@ export class DialRules {
     );
   }
 
-  /** A registry that the operator has named may be private or on loopback, but not link-local or a metadata service. */
+  /**
+   * A registry that the operator has named may be private or on loopback, but not link-local or a metadata service.
+   */
   permitsRegistry(written: string): boolean {
     return this.permits(written) || (isIP(written) !== 0 && isLoopback(written));
   }

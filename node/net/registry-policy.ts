@@ -1,6 +1,6 @@
 /**
- * Where dependency builds and image pulls may connect: to public addresses, and to the registries that the operator has
- * named. A registry is a host and a port, so allowing it opens nothing else on its machine or network.
+ * Where dependency builds and image pulls may connect: to public addresses, and to the registries that the operator
+ * has named. A registry is a host and a port, so allowing it opens nothing else on its machine or network.
  */
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import type { DialRules } from './dial-rules.ts';

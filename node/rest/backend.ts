@@ -314,7 +314,9 @@ export interface RestBackend {
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
   deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
 
-  /** The function or alias whose URL configuration has this host name label, from this node's own copy of the state. */
+  /**
+   * The function or alias whose URL configuration has this host name label, from this node's own copy of the state.
+   */
   configuredUrl(label: QualifiedName): LambdaResource | undefined;
   /** Returns once all reachable nodes have applied any change that `work` made. */
   manageLambda<T>(work: (service: LambdaService) => Promise<Answer<T>>): Promise<Answer<T>>;

@@ -1,4 +1,7 @@
-/** Prometheus metrics of the direct invocations that enter at this node. Their labels name the functions of all tenants. */
+/**
+ * Prometheus metrics of the direct invocations that enter at this node. Their labels name the functions of all
+ * tenants.
+ */
 import { LRUCache } from 'lru-cache';
 import { Counter, Histogram, Registry } from 'prom-client';
 import { tenantOf } from '../../protocols/schema/tenant.ts';

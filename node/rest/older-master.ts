@@ -1,6 +1,7 @@
 /**
- * During a rolling upgrade, this node may forward a request to a master that lacks its route or one of its keys. The client is then told to
- * finish the upgrade, as for any other feature that the cluster does not support yet. New routes need no code for this.
+ * During a rolling upgrade, this node may forward a request to a master that lacks its route or one of its keys. The
+ * client is then told to finish the upgrade, as for any other feature that the cluster does not support yet. New
+ * routes need no code for this.
  */
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';

@@ -12,7 +12,9 @@ export interface RestOptions {
   readonly tls: TlsFiles | null;
   /** Names (without port) that are accepted in the Host header, besides IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
-  /** Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto */
+  /**
+   * Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto
+   */
   readonly proxyTimeout: number | 'auto' | null;
   /** Largest task file, bytes. @default 268435456 */
   readonly maxUploadBytes: number;

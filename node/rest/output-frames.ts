@@ -1,6 +1,6 @@
 /**
- * A run's output as JSON lines, and their reader for the CLI and the dashboard. Raw bytes cannot carry a heartbeat, and
- * through a proxy that uses HTTP/1.0 a broken stream of them looks complete. Pure; also runs in browsers.
+ * A run's output as JSON lines, and their reader for the CLI and the dashboard. Raw bytes cannot carry a heartbeat,
+ * and through a proxy that uses HTTP/1.0 a broken stream of them looks complete. Pure; also runs in browsers.
  */
 export const FRAMES_TYPE = 'application/x-ndjson';
 

@@ -13,7 +13,8 @@ export function flushHead(response: ServerResponse): void {
 export function breakOff(response: ServerResponse): void {
   const { socket, req: request } = response;
   if (socket === null || socket.destroyed || socket.writableEnded) return;
-  // An HTTP/1.0 body may end with its connection. Only a reset, or TLS without close_notify, says that it is incomplete.
+  // An HTTP/1.0 body may end with its connection. Only a reset, or TLS without close_notify, says that it is
+  // incomplete.
   if (request.httpVersion !== '1.0') {
     flushHead(response);
     // The client gets all that was written, and then misses the last chunk or the rest of the declared length.

@@ -1,4 +1,6 @@
-/** A misspelt key must not be ignored silently. Routes that have always accepted unknown keys warn; the others refuse. */
+/**
+ * A misspelt key must not be ignored silently. Routes that have always accepted unknown keys warn; the others refuse.
+ */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
 export interface Described {

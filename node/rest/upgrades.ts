@@ -1,4 +1,6 @@
-/** Lets a WebSocket handshake pass as an ordinary request, with the same limits, authentication and error responses. */
+/**
+ * Lets a WebSocket handshake pass as an ordinary request, with the same limits, authentication and error responses.
+ */
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { hasBody } from './http-headers.ts';

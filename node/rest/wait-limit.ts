@@ -80,7 +80,9 @@ export const StillWaiting = Type.Object(
   },
 );
 
-/** Makes the reply a redirect and returns its body. The location is relative, because a proxy may add a path prefix. */
+/**
+ * Makes the reply a redirect and returns its body. The location is relative, because a proxy may add a path prefix.
+ */
 export function redirectToWait(reply: FastifyReply, runId: string | null): Static<typeof StillWaiting> {
   const { request } = reply;
   const query = new URL(request.url, 'http://localhost').searchParams;

@@ -1,4 +1,6 @@
-/** The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures that. */
+/**
+ * The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures that.
+ */
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, quantileCurve } from '../../predictor/choose-ways.ts';
 import { progressTogether } from '../../predictor/sharing/together.ts';
 import type { MeasuredCurve, Prediction, Predictor } from '../../predictor/types.ts';

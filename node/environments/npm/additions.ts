@@ -13,7 +13,9 @@ export function addDependency(
   json.dependencies = { ...tableAt(json, 'dependencies'), [name]: spec };
 }
 
-/** Turns a development dependency of the package or of the root into a production one, which keeps its locked version. */
+/**
+ * Turns a development dependency of the package or of the root into a production one, which keeps its locked version.
+ */
 export function promote(project: NodeProject, directory: string, name: string): boolean {
   for (const path of [directory, project.root]) {
     const json = project.packages.get(path) ?? {};

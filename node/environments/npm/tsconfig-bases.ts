@@ -1,4 +1,6 @@
-/** Checks the tsconfig.json of TypeScript code, and finds the packages that it extends, which are needed at run time. */
+/**
+ * Checks the tsconfig.json of TypeScript code, and finds the packages that it extends, which are needed at run time.
+ */
 import { dirname, join } from 'node:path';
 import { packageNameOf } from '../../runtimes/javascript/packages.ts';
 import { configFilesAt, parseTsconfig } from '../../runtimes/javascript/tsconfig.ts';

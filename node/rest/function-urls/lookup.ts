@@ -1,4 +1,7 @@
-/** Finds what serves a request: a route of the route set with its host name, or else the function or alias with that name. */
+/**
+ * Finds what serves a request: a route of the route set with its host name, or else the function or alias with that
+ * name.
+ */
 
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Cors } from '../../../protocols/schema/cors.ts';

@@ -1,6 +1,6 @@
 /**
- * A handler's stream may begin with the status, headers and cookies as JSON, followed by eight zero bytes. That is what
- * `awslambda.HttpResponseStream.from` writes. The bytes are untrusted. Pure.
+ * A handler's stream may begin with the status, headers and cookies as JSON, followed by eight zero bytes. That is
+ * what `awslambda.HttpResponseStream.from` writes. The bytes are untrusted. Pure.
  */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isJson } from '../../runtimes/json-syntax.ts';

@@ -33,7 +33,9 @@ import { RetryGuard } from './retry-guard.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Marks a route that AWS clients call. Its body is read before authentication, because the signature covers it. */
+    /**
+     * Marks a route that AWS clients call. Its body is read before authentication, because the signature covers it.
+     */
     readonly signedBody?: BodyLimit;
   }
 }

@@ -8,7 +8,7 @@ import type { BodyLimit, RawBodies } from './raw-body.ts';
 
 const signedBody: BodyLimit = { maxBytes: MAX_JSON_BYTES, tooLarge: () => requestTooLarge(MAX_JSON_BYTES) };
 
-/** STS clients post to the root path. Only their signature tells them from other requests. */
+/** STS clients post to the root path. Only their signature distinguishes them from other requests. */
 export const routeSts = ({ method, url = '/', headers }: IncomingMessage): string =>
   url === '/' && method === 'POST' && headers.authorization?.includes('/sts/aws4_request') ? STS_PATH : url;
 

@@ -1,6 +1,6 @@
 /**
- * SDKs also retry after a read timeout or a broken connection, which no status can prevent. All attempts of a call carry
- * the same invocation id, by which this node recognizes a call that it may already have started.
+ * SDKs also retry after a read timeout or a broken connection, which no status can prevent. All attempts of a call
+ * carry the same invocation id, by which this node recognizes a call that it may already have started.
  */
 import { LRUCache } from 'lru-cache';
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';

@@ -18,11 +18,13 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** The node that receives the request serves it. Other routes are forwarded to the master. */
     readonly local?: boolean;
-    /** Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body. */
+    /**
+     * Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body.
+     */
     readonly isDirect?: (request: FastifyRequest) => boolean;
     /**
-     * Set on routes that may hold their connection for long. Names what the request waits for, which gets a share of the
-     * connections in its tenant. Null if this request does not wait.
+     * Set on routes that may hold their connection for long. Names what the request waits for, which gets a share of
+     * the connections in its tenant. Null if this request does not wait.
      */
     readonly waitsFor?: (request: FastifyRequest) => string | null;
     /** Marks a small request that can safely be resent to the next master with its Idempotency-Key. */

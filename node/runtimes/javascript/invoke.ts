@@ -98,7 +98,9 @@ export function invoke({ handler, owner }: LoadedHandler, call: ReceivedCall, co
     Promise.resolve(returned).then((value) => deferred ?? completion.resolve(value), completion.reject);
 }
 
-/** As on Lambda, the call lasts until the handler has returned and its stream has ended. Its return value is ignored. */
+/**
+ * As on Lambda, the call lasts until the handler has returned and its stream has ended. Its return value is ignored.
+ */
 export function invokeStreaming(
   { handler, owner }: LoadedHandler,
   call: ReceivedCall,

@@ -43,7 +43,9 @@ export function defineAwsLambda(): void {
   Object.assign(globalThis, { awslambda: { streamifyResponse, HttpResponseStream: { from } } });
 }
 
-/** A caller that takes no stream gets the whole body as the value: as it is if it is JSON, and otherwise as a string. */
+/**
+ * A caller that takes no stream gets the whole body as the value: as it is if it is JSON, and otherwise as a string.
+ */
 function valueOfBody(bytes: Buffer): unknown {
   if (!process.getBuiltinModule('node:buffer').isUtf8(bytes))
     throw runtimeError(

@@ -121,8 +121,8 @@ export class Server {
   }
 
   /**
-   * The state of the process is unknown now, so it gets no further call. If a call in progress is known to have
-   * caused the error, only that call fails. Otherwise all do, because any of them may be waiting for the failed callback.
+   * The state of the process is unknown now, so it gets no further call. If a call in progress is known to have caused
+   * the error, only that call fails. Otherwise all do, because any of them may be waiting for the failed callback.
    */
   #abort(error: unknown, trustsContext = true): void {
     const json = encodeException(error);

@@ -17,7 +17,10 @@ const PIPENV_KEYS = [
 ];
 const MARKER = /^(?:os_name|(?:sys|platform|python|implementation)_\w+)$/;
 
-/** `packages` and `indexes` are from a Pipfile or its lock. Only the first index is searched unless a package names one. */
+/**
+ * `packages` and `indexes` are from a Pipfile or its lock. Only the first index is searched unless a package names
+ * one.
+ */
 export function fromPipenv(source: string, packages: Table, indexes: unknown): Translation {
   const result = emptyTranslation();
   const [first = {}, ...rest] = listOf(indexes).map((each) => tableAt(each));

@@ -1,6 +1,6 @@
 /**
- * Parses the JSON body of a management request. A ZipFile of tens of megabytes would block the event loop in JSON.parse,
- * so its text is cut out first and decoded in pieces. Pure.
+ * Parses the JSON body of a management request. A ZipFile of tens of megabytes would block the event loop in
+ * JSON.parse, so its text is cut out first and decoded in pieces. Pure.
  */
 import { ApiError } from '../../errors.ts';
 import { LambdaError } from '../errors.ts';
