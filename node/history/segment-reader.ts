@@ -3,8 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
+import { decodeSegment } from '../store/history/segment.ts';
 import { ArchiveUnavailableError } from './lookup.ts';
-import { decodeSegment } from './segment.ts';
 
 const CACHED_SEGMENTS = 8;
 

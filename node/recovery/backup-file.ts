@@ -72,7 +72,7 @@ export interface VerifiedBackup {
 }
 
 export interface Backup extends VerifiedBackup {
-  readonly tables: StateStore;
+  readonly stateStore: StateStore;
 }
 
 /** The description of a backup that is shown to users. */
@@ -111,12 +111,12 @@ export async function* writeBackup(
 
 async function* contentOf(
   head: BackupHead,
-  tables: AsyncIterable<Uint8Array>,
+  snapshot: AsyncIterable<Uint8Array>,
   files: AsyncIterable<BackupFile>,
 ): AsyncGenerator<Uint8Array> {
   yield Buffer.from(`fsched backup ${FORMAT}\n`);
   yield frame(Head, head);
-  for await (const chunk of tables) {
+  for await (const chunk of snapshot) {
     yield frame(Part, { type: 'tables', size: chunk.length });
     yield chunk;
   }
@@ -167,9 +167,9 @@ export async function verifyBackup(
   }
 }
 
-export function summaryOf({ head, tables, files }: Backup): BackupSummary {
-  const tasks = tables.tasks();
-  const missingRuns = tables.archive.segments.reduce(
+export function summaryOf({ head, stateStore, files }: Backup): BackupSummary {
+  const tasks = stateStore.tasks();
+  const missingRuns = stateStore.archive.segments.reduce(
     (sum, each) => sum + (files.has(each.sha256) ? 0 : runCount(each)),
     0,
   );
@@ -177,11 +177,11 @@ export function summaryOf({ head, tables, files }: Backup): BackupSummary {
     ...head,
     ...(missingRuns > 0 && { missingRuns }),
     tasks: tasks.length,
-    runs: [...tables.runs()].length + tables.archive.runCount,
+    runs: [...stateStore.runs()].length + stateStore.archive.runCount,
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
     withSecrets: [
       ...new Set(tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name)),
-      ...tables.triggers.all().map(({ settings }) => `trigger ${settings.name}`),
+      ...stateStore.triggers.all().map(({ settings }) => `trigger ${settings.name}`),
     ],
   };
 }
@@ -238,8 +238,8 @@ export function withTables(backup: VerifiedBackup): Backup {
     throw new BackupError(
       `the backup needs feature level ${featureLevel}, but this fsched supports ${SUPPORTED_LEVEL}: restore it with a later version`,
     );
-  const tables = new StateStore();
-  const restoration = tables.restore();
+  const stateStore = new StateStore();
+  const restoration = stateStore.restore();
   try {
     for (const chunk of backup.chunks) restoration.take(chunk);
   } catch (cause) {
@@ -248,7 +248,7 @@ export function withTables(backup: VerifiedBackup): Backup {
     throw new BackupError(message, { cause });
   }
   restoration.finish();
-  return { ...backup, tables };
+  return { ...backup, stateStore };
 }
 
 /** Reads exact byte counts from a stream with arbitrary chunk boundaries. */

@@ -63,7 +63,7 @@ async function assertEmpty(dataDir: string): Promise<void> {
 
 /** Writes a log that begins with the backup's snapshot and continues as the log of a single-node cluster. */
 async function writeLog(
-  { head, chunks, tables: stateStore }: Backup,
+  { head, chunks, stateStore }: Backup,
   directory: string,
   ports: RecoveryPorts,
 ): Promise<Pick<Restored, 'node' | 'newClusterId'>> {

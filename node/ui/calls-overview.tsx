@@ -1,18 +1,13 @@
 /** The direct calls of all functions, on the first page. One request covers the cluster. */
 import { useState } from 'preact/hooks';
 import { plural } from '../lib/format.ts';
-import {
-  describeGuarantee,
-  describeRejections,
-  type FunctionCalls,
-  formatRate,
-} from '../present/call-text.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { slotsOf } from './call-series.ts';
 import { CALL_SERIES, RejectionAdvice } from './call-stats.tsx';
 import { functionKey, ownTenant } from './function-names.ts';
 import { addressOf } from './route.ts';
+import { describeGuarantee, describeRejections, type FunctionCalls, formatRate } from './shared/call-text.ts';
 import { now } from './state.ts';
 import { TimeChart } from './time-chart.tsx';
 import { POLL_MS, useTold } from './use-told.ts';

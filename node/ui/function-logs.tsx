@@ -2,10 +2,10 @@
 import { useRef, useState } from 'preact/hooks';
 import type { FunctionLog, Task } from '../../client/index.ts';
 import { printableLines } from '../../protocols/schema/text.ts';
-import { describeGap } from '../present/gap-text.ts';
 import { fsched, told } from './api.ts';
 import { Download } from './download.tsx';
 import { headersFor } from './function-names.ts';
+import { describeGap } from './shared/gap-text.ts';
 import { POLL_MS, useTold } from './use-told.ts';
 import { ErrorText, formatClock, Section } from './widgets.tsx';
 

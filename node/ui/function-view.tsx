@@ -2,7 +2,6 @@
 import { useRef, useState } from 'preact/hooks';
 import type { Run, RunList, Task, TaskDetail } from '../../client/index.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../lib/format.ts';
-import { timesOf } from '../present/run-times.ts';
 import { fsched } from './api.ts';
 import { CallStats, Instances, useStats } from './call-stats.tsx';
 import { CurvePart } from './curve-part.tsx';
@@ -18,6 +17,7 @@ import { QueueNotice } from './queue-notice.tsx';
 import { go } from './route.ts';
 import { RunTable } from './run-table.tsx';
 import { showRunsOf } from './runs-view.tsx';
+import { timesOf } from './shared/run-times.ts';
 import { maySubmit, now, tasks } from './state.ts';
 import { POLL_MS, useTold } from './use-told.ts';
 import { Facts, formatCount, Loading, Section } from './widgets.tsx';

@@ -1,10 +1,10 @@
 import type { Run } from '../../client/index.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import { formatAge, formatSeconds } from '../lib/format.ts';
-import { timesOf } from '../present/run-times.ts';
 import { runLabel } from './function-names.ts';
 import { isBad, StateWord } from './marks.tsx';
 import { addressOf } from './route.ts';
+import { timesOf } from './shared/run-times.ts';
 import { nodeName, now, pointedRun } from './state.ts';
 import { unpoint } from './ways-bar.tsx';
 import { formatCount } from './widgets.tsx';

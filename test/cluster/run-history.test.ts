@@ -43,7 +43,7 @@ test('archived runs', async (t) => {
   await fillLog();
   await eventually('the runs to leave memory', async () => {
     const { body } = await first.fetch('/cluster/backup', { method: 'POST' });
-    const { tables: stateStore } = await readBackup(body ?? assert.fail());
+    const { stateStore } = await readBackup(body ?? assert.fail());
     return stateStore.run(id) === undefined && stateStore.run(failed) === undefined;
   });
   await fillLog();

@@ -2,8 +2,8 @@
 import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { memoryBytes, sumOf } from '../../history/segment.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { memoryBytes, sumOf } from '../../store/history/segment.ts';
 
 /** Bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;

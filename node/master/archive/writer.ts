@@ -11,10 +11,10 @@ import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/ru
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { asUnavailable, expiredRun } from '../../history/lookup.ts';
 import type { RunHistory } from '../../history/run-history.ts';
-import { describeSegment, encodeSegment } from '../../history/segment.ts';
 import { revisionsOf, withoutFiles } from '../../state/archive.ts';
 import { hasHash, hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { describeSegment, encodeSegment } from '../../store/history/segment.ts';
 import type { InputRequest } from '../files/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
 

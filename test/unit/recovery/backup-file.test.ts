@@ -24,7 +24,7 @@ test('a backup round-trips for any chunk size', async () => {
     const backup = await readBackup(inPieces(bytes, size), async (sha256, content) => {
       taken.set(sha256, (await bytesOf(content)).toString());
     });
-    assert.equal(backup.tables.fingerprint(), stateStore.fingerprint());
+    assert.equal(backup.stateStore.fingerprint(), stateStore.fingerprint());
     assert.deepEqual([...taken], files);
     const { clusterId, index, tasks, runs, withoutFile } = summaryOf(backup);
     assert.deepEqual([clusterId, index, tasks, runs, withoutFile], ['c0ffee', 42, 1, 1, []]);
@@ -37,7 +37,7 @@ test('a backup contains the state from the moment it began', async () => {
   const content = backupOf(stateStore, files);
   apply(finish('r'));
   assert.notEqual(stateStore.fingerprint(), before);
-  assert.equal((await readBackup(content)).tables.fingerprint(), before);
+  assert.equal((await readBackup(content)).stateStore.fingerprint(), before);
 });
 
 test('the summary names tasks whose file is missing', async () => {

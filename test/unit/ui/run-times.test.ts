@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { RunDetail } from '../../../client/index.ts';
 import { formatSeconds } from '../../../node/lib/format.ts';
 import { phasesOf } from '../../../node/present/run-phases.ts';
-import { timesOf } from '../../../node/present/run-times.ts';
+import { timesOf } from '../../../node/ui/shared/run-times.ts';
 
 const at = (seconds: number): string => new Date(1000 * seconds).toISOString();
 const run = { created_at: at(0), assigned_at: at(0), started_at: at(23), finished_at: at(44) };

@@ -1,5 +1,5 @@
 /** Splits the life of a run into two parts that add up to its total time. Pure. */
-import type { Run } from '../../client/index.ts';
+import type { Run } from '../../../client/index.ts';
 
 export interface RunTimes {
   /** Until its last attempt started: the queue, preparation on the node, and any earlier attempts. */

@@ -1,12 +1,12 @@
 /** The content of a segment, gzipped JSON, and the row that describes it. */
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
-import type { Segment } from '../../protocols/schema/archive.ts';
-import type { BlobRef } from '../../protocols/schema/files.ts';
-import { outputFiles, type Run } from '../../protocols/schema/run.ts';
-import { logAndValueBlobs, runBlobs } from '../state/blobs.ts';
-import { hashOf, packHashes } from '../state/hash-list.ts';
-import { recordBytes } from '../state/record-size.ts';
+import type { Segment } from '../../../protocols/schema/archive.ts';
+import type { BlobRef } from '../../../protocols/schema/files.ts';
+import { outputFiles, type Run } from '../../../protocols/schema/run.ts';
+import { logAndValueBlobs, runBlobs } from '../../state/blobs.ts';
+import { hashOf, packHashes } from '../../state/hash-list.ts';
+import { recordBytes } from '../../state/record-size.ts';
 
 const FORMAT = 1;
 /** The fields that every record has. */

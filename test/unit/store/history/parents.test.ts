@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BlockedRuns } from '../../../node/master/runs/blocked-runs.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import { BlockedRuns } from '../../../../node/master/runs/blocked-runs.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 import { setUp, throughSnapshot } from './rig.ts';
 
 const after = { runId: 'p', succeeded: true };

@@ -1,12 +1,12 @@
 /** Tables at feature level 2, with an archiver that tests drive by hand. */
 import assert from 'node:assert/strict';
-import { Archiver, type ArchiverOptions } from '../../../node/master/archive/archiver.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
-import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { memoryArchive } from '../../support/memory-archive.ts';
-import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import { Archiver, type ArchiverOptions } from '../../../../node/master/archive/archiver.ts';
+import { StateStore } from '../../../../node/state/state-store.ts';
+import type { RunResult, RunSpec } from '../../../../protocols/schema/run.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { memoryArchive } from '../../../support/memory-archive.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
 export function setUp(changes: Partial<ArchiverOptions> = {}) {
   const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import type { ConsensusStatus } from '../../../node/consensus/types.ts';
-import { RunOutput } from '../../../node/service/run-output.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import type { ConsensusStatus } from '../../../../node/consensus/types.ts';
+import { RunOutput } from '../../../../node/service/run-output.ts';
+import { createRun } from '../../../../node/state/run-lifecycle.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 import { blobOutput, throughSnapshot } from './rig.ts';
 
 const stderr = blobOutput('e', 5000);

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { MAX_PENDING_EVENTS } from '../../../protocols/schema/webhook.ts';
-import { webhookOf } from '../../builders/nouns.ts';
-import { spec } from '../state/fixtures.ts';
+import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
+import { MAX_PENDING_EVENTS } from '../../../../protocols/schema/webhook.ts';
+import { webhookOf } from '../../../builders/nouns.ts';
+import { spec } from '../../state/fixtures.ts';
 import { blobOutput, setUp, throughSnapshot } from './rig.ts';
 
 for (const [where, runsInMemory] of [

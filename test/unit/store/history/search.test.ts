@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RunFilter } from '../../../node/rest/backend.ts';
-import { listRuns } from '../../../node/service/run-list.ts';
-import { TASK } from '../state/fixtures.ts';
+import type { RunFilter } from '../../../../node/rest/backend.ts';
+import { listRuns } from '../../../../node/service/run-list.ts';
+import { TASK } from '../../state/fixtures.ts';
 import { setUp } from './rig.ts';
 
 async function find(rig: ReturnType<typeof setUp>, filter: Partial<RunFilter>) {
