@@ -1,6 +1,6 @@
 /** Array operations that take several requests. A refusal is thrown, as the `cause` of an Error. */
 import type { ArrayResult, ArrayResultPage, ArrayStatus, Refusal } from './api.ts';
-import type { FschedClient } from './index.ts';
+import type { FschedClient } from './client.ts';
 
 /** Below the timeouts of common proxies. */
 const POLL_SECONDS = 25;

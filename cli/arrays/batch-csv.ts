@@ -7,8 +7,8 @@ import {
   readCellNumber,
 } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { Batch, BatchItem } from './batch.ts';
 import { layoutNotes, looksNumeric, readTable } from './batch-layout.ts';
-import type { Batch, BatchItem } from './batch-text.ts';
 
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 /** Postal codes, phone numbers and names such as 2024_01 are text. */

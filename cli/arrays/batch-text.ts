@@ -4,24 +4,12 @@ import { columnKey } from '../../protocols/input/csv.ts';
 import { decimalMarkOf } from '../../protocols/input/number.ts';
 import { parseJson } from '../../protocols/input/text.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { Batch, BatchItem } from './batch.ts';
 import { parseCsvBatch, readSize } from './batch-csv.ts';
 import { looksNumeric } from './batch-layout.ts';
 
 export const BATCH_FORMATS = ['json', 'jsonl', 'csv'] as const;
 export type BatchFormat = (typeof BATCH_FORMATS)[number];
-
-export interface BatchItem {
-  /** JSON text. */
-  readonly parameters: string;
-  /** Counted from 1, as an editor shows it. */
-  readonly line: number;
-}
-
-export interface Batch {
-  readonly items: readonly BatchItem[];
-  /** How the file was understood, where that is not obvious. */
-  readonly notes: readonly string[];
-}
 
 const verbatim = (format: BatchFormat): string => `--batch-format ${format} passes values on as they are`;
 

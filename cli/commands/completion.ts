@@ -8,7 +8,6 @@ import { expectedAt, type Suggestion } from '../completion/expected.ts';
 import { joinPieces, SCRIPTS, SHELLS, type Shell } from '../completion/scripts.ts';
 import { EXIT } from '../exit-codes.ts';
 import { ownTenant } from '../lookup.ts';
-import type { makeProgram } from '../program.ts';
 
 const MORE = `
 To enable completion in new shells:
@@ -25,7 +24,7 @@ const MOST_RUNS = 50;
 export function registerCompletion(
   program: Command,
   environment: Environment,
-  make: typeof makeProgram,
+  make: (environment: Environment, first?: string) => Promise<Command>,
 ): void {
   program
     .command('completion')
