@@ -115,7 +115,7 @@ function parseStat(pid: number, text: string): ProcessEntry | null {
   };
 }
 
-/** The effective user; null when the process has gone. */
+/** The effective uid, or null if the process is gone. */
 export function readOwner(pid: number): number | null {
   return orNull(() => statSync(`/proc/${pid}`).uid);
 }

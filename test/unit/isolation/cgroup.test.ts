@@ -1,4 +1,4 @@
-/** Control groups: what is written, on plain files; and the kernel's own, with whatever controllers it has here. */
+/** Tests cgroups in two ways: the written settings on plain files, and real cgroups with the available controllers. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -54,7 +54,7 @@ describe('the limits of a control group', () => {
       await writeFile(events, 'low 0\noom 3\noom_kill 2\n');
       assert.equal(group.wasOutOfMemory(), true);
       assert.equal(group.readWrittenBytes(), 0);
-      // A file system on a device of the device mapper: both tell of the same bytes.
+      // With the device mapper, two stacked devices report the same writes.
       const devices = '254:0 rbytes=1 wbytes=4096 rios=1 wios=1\n253:1 rbytes=1 wbytes=8192 rios=1 wios=1\n';
       await writeFile(join(directory, 'fsched-x.runs/r-1/io.stat'), devices);
       assert.equal(group.readWrittenBytes(), 8192);
@@ -86,7 +86,7 @@ describe('the limits of a control group', () => {
 const OWN = findOwnCgroup();
 const REFUSAL = refusal();
 
-/** False when this process may make control groups. */
+/** Why this process cannot create cgroups, or false if it can. */
 function refusal(): string | false {
   if (OWN === null) return 'there is no cgroup v2';
   try {

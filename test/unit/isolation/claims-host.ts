@@ -1,4 +1,6 @@
-/** A daemon's claims, for another PID namespace: claims id 7, prints the ids that it takes for orphans, and waits. */
+/**
+ * A daemon's claims in another PID namespace: it claims uid 7, prints the uids that it considers orphaned, and waits.
+ */
 import { UidClaims } from '../../../node/worker/isolation/uid-claims.ts';
 
 const claims = new UidClaims({ directory: process.argv[2] ?? '', searchPath: process.env.PATH ?? '' });

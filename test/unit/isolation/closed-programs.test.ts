@@ -1,4 +1,6 @@
-/** Commands that name programs by their path: root would find, and show, what is closed to programs. */
+/**
+ * A command that names a program by path must not make the root daemon expose files that the run's user cannot reach.
+ */
 import assert from 'node:assert/strict';
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +10,7 @@ import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
 import { LaunchBench } from '../worker/launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 
-/** An installation with a file of settings that all could read if they came there, in a directory of this mode. */
+/** Creates an installation with a world-readable settings file, below a directory with this mode. */
 async function install(mode: number) {
   const root = await mkdtemp('/var/tmp/fsched-closed-');
   const app = join(root, 'home/app');

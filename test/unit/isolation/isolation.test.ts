@@ -1,4 +1,4 @@
-/** What keeps a program from the machine: real programs, as far as this machine can isolate them. */
+/** Tests the isolation of real programs, as far as this machine supports it. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmod, copyFile, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises';
@@ -82,7 +82,7 @@ try:
         if os.fork() == 0: time.sleep(1000)
         count += 1
 except OSError as error: print("refused", count <= 96, error.errno)`;
-      // More than 24 when other processes of the same user, which count as well, ended meanwhile.
+      // The count can exceed 24 if other processes of the same user, which also count, exited in the meantime.
       const report = await worker.run(source, { command: '/usr/bin/python3', timeLimitMs: 20_000 });
       assert.equal(report.stdout, 'refused True 11\n', report.stderr);
       const next = await worker.run('echo fine | cat', { command: 'sh' });

@@ -1,4 +1,4 @@
-/** Run by `latch.test.ts` and killed by it, while a program waits at the latch. */
+/** `latch.test.ts` starts this process and kills it while a program waits at the latch. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../../node/os/adapters.ts';
@@ -8,7 +8,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 const directory = process.argv[2] as string;
 const filePath = join(directory, 'source');
 await writeFile(filePath, `: > ${join(directory, 'mark')}`);
-// Without util-linux nothing but the latch itself ends the shell.
+// Without util-linux, only the latch itself can make the shell exit.
 const launcher = new ProcessExecutor(
   { directory: join(directory, 'work'), searchPath: '/nowhere' },
   { clock: systemClock, logger: silentLogger },

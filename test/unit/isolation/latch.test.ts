@@ -1,4 +1,4 @@
-/** Nothing of a program runs before it is where it belongs, and no shell is left waiting at the latch. */
+/** A program must not run before it is in its partition, and no shell may be left waiting at the latch. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** What tests of isolation can have here: each false, or why they are skipped. */
+/** The isolation features of this machine. Each skip condition is false, or the reason to skip. */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { userInfo } from 'node:os';
@@ -10,10 +10,10 @@ const isRoot = process.geteuid?.() === 0;
 
 export const NEEDS_ROOT = isRoot ? false : 'only root can run programs as another user';
 
-/** Of who runs the tests; in a container perhaps a number without a name. */
+/** The user who runs the tests. In a container it may be a uid without a name. */
 export const OWN_USER = orNull(() => userInfo().username) ?? String(process.geteuid?.());
 
-/** Whether processes of who runs the tests may have a view of their own of the file system. */
+/** Whether the user who runs the tests can create mount namespaces. */
 export const HAS_NAMESPACES =
   spawnSync('unshare', [...(isRoot ? ['--mount', '--pid', '--fork'] : ['--user', '--mount']), 'true'])
     .status === 0;
@@ -21,7 +21,7 @@ export const HAS_NAMESPACES =
 export const NO_SANDBOX = sandboxFault();
 
 function sandboxFault(): string | false {
-  // The launcher makes it by itself where there may be namespaces.
+  // The launcher builds the sandbox itself if namespaces are allowed.
   if (LAUNCHER_PATH !== null && HAS_NAMESPACES) return false;
   const args = ['--unshare-pid', '--unshare-net', ...(isRoot ? [] : ['--unshare-user'])];
   const tried = spawnSync('bwrap', [...args, '--ro-bind', '/', '/', '--', '/bin/true'], { encoding: 'utf8' });
@@ -29,7 +29,7 @@ function sandboxFault(): string | false {
   return tried.status === 0 ? false : `bubblewrap does not work here: ${tried.stderr.trim()}`;
 }
 
-/** Ids that no other test has. */
+/** Returns a random range of uids, so that tests do not collide. */
 export function rangeOf(count: number): UidRange {
   const first = 1_900_000_000 + randomInt(50_000_000);
   return { first, last: first + count - 1 };

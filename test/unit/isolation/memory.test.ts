@@ -1,4 +1,4 @@
-/** Memory limits count what a run uses, with or without control groups. */
+/** Memory limits count the memory that a run actually uses, with or without cgroups. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LaunchBench } from '../worker/launch-bench.ts';

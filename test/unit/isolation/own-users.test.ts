@@ -1,4 +1,4 @@
-/** Runs that attack each other, on one machine and without a sandbox: nothing but their users keeps them apart. */
+/** Runs attack each other on one machine without a sandbox, so only their different users isolate them. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -33,7 +33,7 @@ const bench = (range: UidRange, more: LaunchBenchOptions & { readonly processes?
   return LaunchBench.create({ isolation: { runAs: range, limits: { ...UNLIMITED, processes } }, ...options });
 };
 
-/** Does to the process and the directory of a neighbour all that one may do to one's own. */
+/** Tries to read, modify and signal another run's process and directory. */
 const ATTACK = `import ctypes, os, signal, sys
 libc = ctypes.CDLL(None, use_errno=True)
 pid, directory = int(sys.argv[1]), sys.argv[2]
@@ -269,7 +269,7 @@ ${after}`;
       await launcher.start();
       assert.equal(isAlive(survivor), false);
       await assert.rejects(lstat(join(directory, 'work', `${runId}-1`)), { code: 'ENOENT' });
-      // Whoever gets the user next could read it.
+      // The next run with this uid could otherwise read it.
       assert.equal(existsSync(secret), false);
       const lent = await launcher.lendUser('next', 1);
       assert.equal(lent.ok && lent.value.user.uid, range.first);

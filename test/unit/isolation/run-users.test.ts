@@ -1,4 +1,4 @@
-/** Who has which user, whatever order sweeps end in; nothing here runs as another user. */
+/** Tests uid allocation with sweeps that finish in any order. Nothing here runs as another user. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import type { UserSweep } from '../../../node/worker/isolation/user-sweep.ts';
 import { eventually } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-/** Its sweeps end when the test says so, and tell what it says. */
+/** Fake sweeps. The test decides when each one finishes and whether it succeeds. */
 class Sweeps {
   readonly seen: { readonly uid: number; readonly end: (clean: boolean) => void }[] = [];
   readonly sweep: UserSweep = async (orphans) => {
@@ -26,7 +26,7 @@ async function withUsers(
     readonly users: OwnUsers;
     readonly sweeps: Sweeps;
     readonly claims: () => Promise<string[]>;
-    /** Timers wait for this. */
+    /** Fires the pending timers. */
     readonly ring: () => void;
   }) => Promise<void>,
 ): Promise<void> {
@@ -68,7 +68,7 @@ describe('the users of runs', () => {
       const first = await users.lend('/work/a-1');
       assert.ok(first !== null);
       const releases = [first.release(), first.release()];
-      // All are in use: what is under way is waited for, and not begun again.
+      // All uids are in use, so these wait for the release in progress and do not start another.
       const wanted = [users.lend('/work/b-1'), users.lend('/work/c-1')];
       for (let turn = 0; turn < 20; turn += 1) await settled();
       assert.deepEqual(

@@ -1,4 +1,4 @@
-/** What programs try against the sandbox and the filter of system calls, and what they must go on being able to do. */
+/** Tests what the sandbox and the seccomp filter block, and what programs must still be able to do. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -10,12 +10,12 @@ import { LaunchBench, type LaunchBenchOptions } from '../worker/launch-bench.ts'
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 
 const python = { command: '/usr/bin/python3' };
-/** Nothing that the sandbox shows lies where programs write by habit. */
+/** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
 const system = { searchPath: '/usr/bin:/bin', base: '/var/tmp' };
 const architecture = process.arch === 'x64' || process.arch === 'arm64' ? process.arch : null;
 const NO_FILTER = architecture === null && 'there is no filter for this architecture';
 
-/** Makes system calls by number, and tells the errors. */
+/** Makes system calls by number and returns their errno. */
 const CALLS = `import ctypes, json, sys
 libc = ctypes.CDLL(None, use_errno=True)
 def call(number, *args):
@@ -78,7 +78,7 @@ print('unshare(1)', subprocess.run(['unshare', '--user', '--map-root-user', 'id'
 
     test('has nothing in memory that can be written: what a run writes is its directory', async () => {
       await using worker = await bench(system);
-      // The attack: far more than the memory that it may have.
+      // Tries to write far more than its memory limit to every in-memory file system.
       const source = `import os
 def spots(top):
     yield top

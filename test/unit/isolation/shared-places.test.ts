@@ -1,4 +1,4 @@
-/** What runs leave where all may write, among others' things and for others to trip over. */
+/** Tests the removal of files that runs leave in world-writable directories, mixed with the files of other users. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
@@ -52,7 +52,7 @@ describe('what many runs left where all may write', () => {
     const uids = Array.from({ length: 50 }, (_, index) => 1_900_000_000 + index);
     const first = shared.remove([idsOf(1)]);
     await began.promise;
-    // What these left may have escaped the look that is under way.
+    // The scan in progress may have missed the files of these users.
     const others = uids.map((uid) => shared.remove([idsOf(uid)]));
     free.resolve();
     for (const left of await Promise.all([first, ...others])) assert.equal(left.size, 0);

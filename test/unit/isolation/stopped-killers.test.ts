@@ -1,4 +1,4 @@
-/** Programs that stop whoever comes to kill them, or to remove what they left, and are somebody else before long. */
+/** Programs that send SIGSTOP to the helpers that kill them or remove their files, and keep changing their pid. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,7 +16,7 @@ import { HANG_MS } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
 
-/** Each is over before anybody has looked at it; none goes on after a minute. */
+/** Each process forks and exits before a scan can find it. They all stop after a minute. */
 const STOPPERS = `import os, resource, signal, time
 resource.setrlimit(resource.RLIMIT_NPROC, (64, 64))
 end = time.monotonic() + 60
@@ -53,7 +53,7 @@ async function among(task: (user: { readonly uid: number; readonly gid: number }
         try {
           process.kill(pid, 'SIGKILL');
         } catch {
-          // It was over before.
+          // It has already exited.
         }
       }
     }

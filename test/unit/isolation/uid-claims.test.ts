@@ -1,4 +1,4 @@
-/** Claims of daemons that live and die, as links in a directory of the test. */
+/** Tests the claims of live and dead daemons, in a temporary directory. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

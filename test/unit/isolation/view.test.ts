@@ -1,4 +1,4 @@
-/** What programs see in a sandbox, whoever makes it, and whether its maker says who that is, and how. */
+/** Tests what programs see in a sandbox built by the launcher or by bubblewrap, and how the builder is reported. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
@@ -6,9 +6,9 @@ import { HAS_LAUNCHER, LaunchBench, type LaunchBenchOptions } from '../worker/la
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 
 const python = { command: '/usr/bin/python3' };
-/** Nothing that the sandbox shows lies where programs write by habit. */
+/** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
 const system = { searchPath: '/usr/bin:/bin', base: '/var/tmp' };
-/** Where it may not enter what it built before, `without-stage.test.ts` asks for the same. */
+/** `without-stage.test.ts` repeats these tests with a launcher that cannot enter its mount template. */
 const MAY_STAGE = process.env.TEST_LAUNCHER === undefined;
 
 const users: [string, IsolationOptions['runAs']][] =

@@ -1,4 +1,4 @@
-/** The launcher itself, with real programs. What it is to a worker the tests of the worker ask. */
+/** Tests the launcher directly, with real programs. The worker's tests cover its integration. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ import { ORDER } from './order.ts';
 assert.ok(LAUNCHER_PATH !== null);
 const path = LAUNCHER_PATH;
 
-/** Only root may change what a process sees without making it root of its own users. */
+/** Only root can create a mount namespace without a user namespace. */
 const OWN_VIEW = NEEDS_ROOT === false ? [] : ['--unshare-user'];
 const VIEW_FAULT = HAS_NAMESPACES ? 'view' : 'fork';
 
@@ -28,7 +28,7 @@ async function start(launcher: NativeLauncher, changes: Partial<ProgramOrder> = 
   return started.value;
 }
 
-/** What the emulator doesn't do is no fault of the launcher. */
+/** Some tests are skipped because of limitations of the emulator. */
 const NEEDS_VFORK = IS_EMULATED && 'qemu-user forks for vfork(2), and so goes on before the exec';
 const NEEDS_REAPER = IS_EMULATED && 'qemu-user refuses prctl(PR_SET_CHILD_SUBREAPER)';
 const NEEDS_OWN_MEMORY = IS_EMULATED && 'the memory of qemu-user counts as that of the program';
@@ -84,7 +84,7 @@ describe('the launcher', () => {
     const own = { cpus: [cpu], limits: new Map([['nofile', 77]]) };
     const program = await start(launcher, { ...shell(script), ...own });
     await program.ended;
-    // The last of them is the folder itself.
+    // The last descriptor is the one with which `ls` reads the directory.
     assert.equal(written(program), `77\nNoNewPrivs:\t1\nCpus_allowed_list:\t${cpu}\n0\n1\n2\n3\n`);
   });
 
@@ -181,7 +181,7 @@ describe('the launcher', () => {
     const launcher = new NativeLauncher(path, silentLogger);
     const program = await start(launcher, shell('setsid sleep 1000 & echo $!; exec sleep 1000'));
     const pid = Number(await eventually('its number', () => /^\d+\n/.exec(written(program))?.[0]));
-    // What the end of the process does to the descriptor.
+    // This closes the socket, as the daemon's exit would.
     await launcher[Symbol.asyncDispose]();
     assert.equal(isAlive(pid), false);
     assert.equal(await program.ended, null);

@@ -1,4 +1,4 @@
-/** Which launcher a node takes, and what it says where none runs. */
+/** Tests which launcher a node chooses, and the error if none runs. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmod, copyFile, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ const COMPILER = 'cc';
 const NO_COMPILER = spawnSync(COMPILER, ['--version']).status !== 0 && 'there is no C compiler';
 const NAME = `launcher-${process.arch}`;
 
-/** A package and a data directory, both empty. */
+/** Creates an empty package directory and data directory. */
 async function places(): Promise<Required<LauncherPlaces> & AsyncDisposable> {
   const root = await mkdtemp(join(tmpdir(), 'fsched-places-'));
   return {

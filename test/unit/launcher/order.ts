@@ -1,6 +1,6 @@
 import type { ProgramOrder } from '../../../node/launcher/frames.ts';
 
-/** The least that can be asked of a launcher. */
+/** A minimal program spec. */
 export const ORDER: ProgramOrder = {
   words: ['/bin/true'],
   environment: { PATH: '/usr/bin:/bin' },

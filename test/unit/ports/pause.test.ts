@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { pause } from '../../../node/lib/pause.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-/** A pause of one second, and whether it is over. */
+/** Starts a pause of one second, and tracks whether it has ended. */
 function watched(clock: FakeClock, signal?: AbortSignal) {
   const state = { over: false };
   const ended = pause(clock, 1000, signal).then(() => {

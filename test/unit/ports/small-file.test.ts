@@ -20,7 +20,7 @@ function fifo(): string {
   return path;
 }
 
-/** Both ways to read, as one. */
+/** The asynchronous and the synchronous reader, with the same signature. */
 const READERS = [
   ['readSmallFile', readSmallFile],
   ['readSmallFileSync', async (...args: Parameters<typeof readSmallFileSync>) => readSmallFileSync(...args)],

@@ -36,7 +36,7 @@ test('the owner is that of the other end, not of ours', async () => {
 });
 
 test('a socket without a process is nobody, though the kernel calls it root', async () => {
-  // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK; and established while nobody has it any more.
+  // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK, and then ESTABLISHED without a process.
   for (const state of ['04', '05', '06', '09'])
     assert.equal(await ownerIn([row(THEIRS, OURS, { state, uid: 0, inode: 0 })]), null, state);
   assert.equal(await ownerIn([row(THEIRS, OURS, { uid: 0, inode: 0 })]), null);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readTimetable } from '../../../node/lib/cron.ts';
 
-/** The first times after a moment, and whether each is found backwards, too. */
+/** Returns the first firing times after `after`, and checks that `until` finds each of them too. */
 function times(cron: string, after: string, count: number, timezone = 'Europe/Berlin'): readonly string[] {
   const read = readTimetable({ cron, timezone });
   assert.ok(read.ok, JSON.stringify(read));
