@@ -24,8 +24,8 @@ async function withFiles(task: (directory: string) => Promise<void>): Promise<vo
   }
 }
 
-describe('the limits of a control group', () => {
-  test('are written for the controllers that there are', () =>
+describe('cgroup limits', () => {
+  test('are written for the available controllers', () =>
     withFiles(async (directory) => {
       await writeFile(join(directory, 'cgroup.controllers'), 'cpu io memory pids\n');
       await writeFile(join(directory, 'cgroup.subtree_control'), 'memory\n');
@@ -60,7 +60,7 @@ describe('the limits of a control group', () => {
       assert.equal(group.readWrittenBytes(), 8192);
     }));
 
-  test('include its CPU priority, as a weight on kernels without cpu.idle', () =>
+  test('include the CPU priority, as a weight on kernels without cpu.idle', () =>
     withFiles(async (directory) => {
       const group = new RunCgroup(directory, systemClock);
       const after = (isLow: boolean, file: string): string => {
@@ -72,7 +72,7 @@ describe('the limits of a control group', () => {
       assert.deepEqual([after(true, 'cpu.idle'), after(false, 'cpu.idle')], ['1', '0']);
     }));
 
-  test('need the controllers of memory and processes', () =>
+  test('require the memory and pids controllers', () =>
     withFiles(async (directory) => {
       await writeFile(join(directory, 'cgroup.controllers'), 'cpu pids\n');
       const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
@@ -100,8 +100,8 @@ function refusal(): string | false {
   }
 }
 
-describe('a control group of the kernel', { skip: REFUSAL }, () => {
-  test('kills all that is in it, whatever it did to escape, and is gone', async () => {
+describe('a real cgroup', { skip: REFUSAL }, () => {
+  test('kills all its processes, even detached ones, and can then be removed', async () => {
     const directory = join(OWN ?? '', `fsched-${tag()}`);
     mkdirSync(directory);
     const group = new RunCgroup(directory, systemClock);
@@ -116,10 +116,10 @@ describe('a control group of the kernel', { skip: REFUSAL }, () => {
     assert.equal(await group.kill(), true);
     assert.deepEqual(await exited, [null, 'SIGKILL']);
     assert.equal(await group.remove(), true);
-    assert.equal(await group.kill(), true, 'of what is gone nothing is left');
+    assert.equal(await group.kill(), true, 'killing a removed cgroup succeeds');
   });
 
-  test('of an earlier start is emptied and removed at the next', async () => {
+  test('left by a previous daemon process is emptied and removed at the next start', async () => {
     const name = tag();
     const open = () => CgroupTree.open({ tag: name, required: [], own: OWN ?? '' }, systemClock);
     const first = await open();

@@ -33,7 +33,7 @@ const settings: [string, Partial<IsolationOptions>, string | false][] = [
 
 for (const [name, isolation, skip] of settings) {
   describe(`a program named by its path, with ${name}`, { skip }, () => {
-    test('is not started and not told from one that is not there, where its directory is closed', async () => {
+    test('is reported as missing if its directory is not accessible to the run', async () => {
       await using places = await install(0o750);
       await using worker = await LaunchBench.create({ isolation });
       const { root, app } = places;
@@ -54,7 +54,7 @@ for (const [name, isolation, skip] of settings) {
       }
     });
 
-    test('is started where everybody may go', async () => {
+    test('is started if all users can reach it', async () => {
       await using places = await install(0o711);
       await using worker = await LaunchBench.create({ isolation });
       for (const program of ['home/app/bin/tool', 'link', 'way/bin/tool']) {
@@ -67,7 +67,7 @@ for (const [name, isolation, skip] of settings) {
   });
 }
 
-test('a program on the PATH of the node is started wherever it lies', {
+test("a program on the node's PATH is started even from a private directory", {
   skip: NEEDS_ROOT || NO_SANDBOX,
 }, async () => {
   await using places = await install(0o700);
@@ -83,7 +83,7 @@ test('a program on the PATH of the node is started wherever it lies', {
   }
 });
 
-test('what the node hides is no program, even where everybody may go', {
+test('a program in a hidden path is not started, even if all users can reach it', {
   skip: NO_SANDBOX,
 }, async () => {
   await using places = await install(0o711);
@@ -92,12 +92,12 @@ test('what the node hides is no program, even where everybody may go', {
   assert.match(report.error ?? '', /does not exist, or is not accessible/);
 });
 
-test('a user reaches what its own class of rights lets it reach', async () => {
+test('only the first matching class of owner, group and others decides whether a user reaches a path', async () => {
   await using places = await install(0o705);
   const tool = join(places.app, 'bin/tool');
   const [uid = 0, gid = 0] = [process.geteuid?.(), process.getegid?.()];
   assert.equal(reach(tool, ANYBODY), tool);
-  assert.equal(reach(tool, { uid: uid + 1, gid }), null, 'the group is kept out');
+  assert.equal(reach(tool, { uid: uid + 1, gid }), null, 'the group has no permission');
   await chmod(join(places.root, 'home'), 0o710);
   assert.equal(reach(tool, ANYBODY), null);
   assert.equal(reach(tool, { uid: uid + 1, gid }), tool);

@@ -145,7 +145,7 @@ describe('a best-effort run', () => {
     assert.equal(run.isLow, true);
   });
 
-  test('is raised for good when it is told to stop', async () => {
+  test('is raised permanently when it is told to stop', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const run = start('best-effort', 1);
@@ -154,7 +154,7 @@ describe('a best-effort run', () => {
     assert.deepEqual([run.isLow, run.changes], [false, 2]);
   });
 
-  test('gives its process back to a call or a reserved run at once', async () => {
+  test('has its process raised as soon as a call or a reserved run begins in it', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const shared = start('best-effort', 1);
@@ -169,7 +169,7 @@ describe('a best-effort run', () => {
     assert.equal(shared.process.isStuckLow, false);
   });
 
-  test('never lowers a process of calls that could not be raised again', async () => {
+  test('does not lower a process that serves calls if that could not be undone', async () => {
     const { start, pass } = modelNode({ canRaise: false });
     const [call, run] = [start('call', 0), start('best-effort', 0)];
     call.end();
@@ -181,13 +181,13 @@ describe('a best-effort run', () => {
 });
 
 for (const canRaise of [true, false]) {
-  describe(`the floor, where a process ${canRaise ? 'can' : 'cannot'} be raised`, () => {
+  describe(`the CPU floor of best-effort runs, when a process ${canRaise ? 'can' : 'cannot'} be raised`, () => {
     for (const [weights, share] of [
       [[1, 1], 2],
       [[1, 3], 3],
       [[3, 1], 1],
     ] as const) {
-      test(`gives runs their share against 20 processes of calls, with weights ${weights}`, async () => {
+      test(`gives runs their share against 20 processes that serve calls, with weights ${weights}`, async () => {
         const { many, cpusOf } = modelNode({ cpuCount: 4, canRaise });
         const calls = many(20, 'call', 1, 'a', [weights[0]]);
         const [ofRuns, ofCalls] = await cpusOf(many(4, 'best-effort', 1, 'b', [weights[1]]), calls);
@@ -236,7 +236,7 @@ for (const canRaise of [true, false]) {
   });
 }
 
-test('other programs of the host do not starve runs, and calls do not pay for them', async () => {
+test('other programs on the host do not starve runs, and calls are not held back because of them', async () => {
   const { start, many, addProgram, cpusOf } = modelNode();
   addProgram(2);
   const call = start('call', 0.1);

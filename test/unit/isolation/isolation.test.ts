@@ -24,7 +24,7 @@ const bench = (isolation: Partial<IsolationOptions>, more: LaunchBenchOptions = 
 const limits = (changes: Partial<IsolationOptions['limits']>) => ({ limits: { ...UNLIMITED, ...changes } });
 
 describe('limits of a run', () => {
-  test('stop a program that takes memory without end, and the node goes on', async () => {
+  test('stop a program that allocates memory endlessly, and the node keeps working', async () => {
     await using worker = await bench(limits({ memoryBytes: 256 * 1024 ** 2 }));
     const report = await worker.run('a=x; while :; do a="$a$a"; done', {
       command: 'sh',
@@ -33,10 +33,10 @@ describe('limits of a run', () => {
     assert.equal(report.state, 'failed', report.stderr);
     assert.notEqual(report.result?.isolation?.limits, 'none');
     const after = await worker.run('print(len(bytearray(64 << 20)))', { command: '/usr/bin/python3' });
-    assert.equal(after.stdout, `${64 << 20}\n`, 'less than the limit is had');
+    assert.equal(after.stdout, `${64 << 20}\n`, 'an allocation below the limit succeeds');
   });
 
-  test('are what was kept for it, where that is less', async () => {
+  test("use the run's reserved memory if that is below the node's limit", async () => {
     await using worker = await bench(limits({ memoryBytes: 1024 ** 3 }));
     const run = (memoryBytes?: number, seconds = 0) =>
       worker.run(`import time; held = b'x' * (200 << 20); time.sleep(${seconds})`, {
@@ -48,7 +48,7 @@ describe('limits of a run', () => {
     assert.equal((await run(2 ** 40)).state, 'succeeded');
   });
 
-  test('hold the number of open files, and write no core files', async () => {
+  test('restrict the number of open files and disable core dumps', async () => {
     await using worker = await bench(limits({ openFiles: 64 }));
     const report = await worker.run('ulimit -n; ulimit -Hn; ulimit -c', { command: 'sh' });
     assert.equal(report.stdout, '64\n64\n0\n');
@@ -62,7 +62,7 @@ except OSError as error: print(len(files) < 64, error.errno)`;
     assert.equal(python.stdout, 'True 24\n');
   });
 
-  test('are not raised by a program beyond what the daemon may have', async () => {
+  test("are capped at the daemon's own hard limit on open files", async () => {
     await using worker = await bench(limits({ openFiles: 1_000_000_000 }));
     const report = await worker.run('true', { command: 'sh' });
     assert.equal(report.state, 'succeeded', report.stderr);
@@ -73,7 +73,9 @@ except OSError as error: print(len(files) < 64, error.errno)`;
     ['a sandbox', { sandbox: 'on' }, IS_ROOT ? 'the kernel limits no process of root' : NO_SANDBOX],
     ['both', { runAs: 'nobody', sandbox: 'on' }, NEEDS_ROOT || NO_SANDBOX],
   ] as [string, Partial<IsolationOptions>, string | false][]) {
-    test(`stop a program that forks without end, with ${name}; nothing of it is left`, { skip }, async () => {
+    test(`stop a program that forks endlessly and leave no process behind, with ${name}`, {
+      skip,
+    }, async () => {
       await using worker = await bench({ ...options, ...limits({ processes: 24 }) });
       const source = `import os, sys, time
 count = 0
@@ -86,17 +88,13 @@ except OSError as error: print("refused", count <= 96, error.errno)`;
       const report = await worker.run(source, { command: '/usr/bin/python3', timeLimitMs: 20_000 });
       assert.equal(report.stdout, 'refused True 11\n', report.stderr);
       const next = await worker.run('echo fine | cat', { command: 'sh' });
-      assert.equal(
-        next.stdout,
-        'fine\n',
-        `${next.stderr}${next.error}: the next run has its processes again`,
-      );
+      assert.equal(next.stdout, 'fine\n', `${next.stderr}${next.error}: the next run can fork again`);
     });
   }
 });
 
 describe('the user of a run', () => {
-  test('is the one of the node unless it says otherwise, and gets no new privileges', async () => {
+  test("is the node's user by default, and cannot gain privileges", async () => {
     await using worker = await bench({});
     const report = await worker.run('grep NoNewPrivs /proc/self/status', { command: 'sh' });
     assert.match(report.stdout, /NoNewPrivs:\s+1/);
@@ -111,7 +109,7 @@ describe('the user of a run', () => {
     });
   });
 
-  test('has no rights, groups or capabilities', { skip: NEEDS_ROOT }, async () => {
+  test('has no supplementary groups or capabilities', { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const report = await worker.run('grep -E "^(Uid|Groups|Cap|NoNew)" /proc/self/status; id -un', {
       command: 'sh',
@@ -125,7 +123,7 @@ describe('the user of a run', () => {
     assert.equal(report.result?.isolation?.user, 'nobody');
   });
 
-  test('gets its directory only when all that the node puts into it is in', {
+  test('becomes the owner of its directory only after the node has filled it', {
     skip: NEEDS_ROOT,
   }, async () => {
     const seen: unknown[] = [];
@@ -145,7 +143,7 @@ describe('the user of a run', () => {
     assert.equal(report.stdout, '65534\n', report.error ?? '');
   });
 
-  test('may write its directory, read its file and input, and open its streams by name', {
+  test('can write to its directory, read its file and input, and open its streams by name', {
     skip: NEEDS_ROOT,
   }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
@@ -154,7 +152,7 @@ describe('the user of a run', () => {
     assert.deepEqual([report.stdout, report.stderr], ['[1]copy\nf.sh\n', 'problem\n'], report.error ?? '');
   });
 
-  test('reads nothing of what the node keeps', { skip: NEEDS_ROOT }, async () => {
+  test("cannot read the node's data", { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const secrets = ['data/join-token', 'data/peer-key', 'data/log/1.log', 'data/blobs/x'];
     await mkdir(join(worker.directory, 'data'), { mode: 0o700 });
@@ -168,7 +166,7 @@ describe('the user of a run', () => {
     assert.equal(report.stderr.match(/Permission denied/g)?.length, secrets.length + 2, report.stderr);
   });
 
-  test('gains nothing from a program with the set-user-id bit', { skip: NEEDS_ROOT }, async () => {
+  test('gains no privileges from a setuid program', { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const tool = join(worker.directory, 'id');
     await copyFile('/usr/bin/id', tool);
@@ -176,13 +174,13 @@ describe('the user of a run', () => {
     assert.equal(
       spawnSync('setpriv', ['--reuid', '65534', '--clear-groups', tool, '-u'], { encoding: 'utf8' }).stdout,
       '0\n',
-      'without isolation it would',
+      'the setuid bit works without isolation',
     );
     const report = await worker.run(`${tool} -u`, { command: 'sh' });
     assert.equal(report.stdout, '65534\n', report.stderr);
   });
 
-  test('is refused at the start when it can not be had', async () => {
+  test('is rejected at startup if it does not exist or cannot be switched to', async () => {
     await assert.rejects(bench({ runAs: 'no-such-user-here' }), /no user "no-such-user-here".*--run-as/);
     await assert.rejects(bench({ runAs: '-u' }), /no user/);
     if (!IS_ROOT) {
@@ -194,7 +192,7 @@ describe('the user of a run', () => {
   });
 });
 
-test('a node warns when its programs are not kept from it, or from each other', async () => {
+test('a node warns if its programs are not isolated from it or from each other', async () => {
   await using worker = await bench({});
   const told = async (runAs: IsolationOptions['runAs'], sandbox: IsolationOptions['sandbox']) => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
@@ -225,10 +223,10 @@ test('a node warns when its programs are not kept from it, or from each other', 
 });
 
 for (const [what, files] of [
-  ['room for a byte', null],
-  ['file to be had', 40],
+  ['free space', null],
+  ['free inodes', 40],
 ] as const) {
-  test(`a disk without ${what} changes nothing in how programs are kept apart`, {
+  test(`a disk without ${what} does not change how programs are isolated`, {
     skip: NO_SMALL_DISK,
   }, async () => {
     using disk = new SmallDisk(1024 ** 2, files);
@@ -253,7 +251,7 @@ for (const [what, files] of [
 }
 
 describe('the sandbox', () => {
-  test('is refused at the start when it is asked for and does not work', async () => {
+  test('fails the startup if it is required but does not work', async () => {
     await assert.rejects(
       bench({ sandbox: 'on' }, { searchPath: '/nowhere' }),
       /--sandbox on: bubblewrap is not/,
@@ -263,7 +261,7 @@ describe('the sandbox', () => {
     assert.deepEqual([report.stdout, report.result?.isolation?.sandbox], ['1\n', 'none']);
   });
 
-  test('tells what was refused where a container allows too little', {
+  test('names the step that failed if a container lacks a needed capability', {
     skip: NEEDS_ROOT || !HAS_LAUNCHER,
   }, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
@@ -287,7 +285,7 @@ describe('the sandbox', () => {
 
   for (const runAs of IS_ROOT ? ['nobody', 'root'] : [null]) {
     describe(`of ${runAs ?? "the node's user"}`, { skip: NO_SANDBOX }, () => {
-      test('reaches no network, not even what listens on this machine', async () => {
+      test("has no network access, not even to this machine's loopback", async () => {
         const server = createServer((socket) => socket.end('reached'));
         await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
         const address = server.address();
@@ -306,7 +304,7 @@ describe('the sandbox', () => {
         }
       });
 
-      test('shows nothing of the machine but the system, read-only', async () => {
+      test('exposes only the system directories, read-only', async () => {
         const worker = await bench({ runAs, sandbox: 'on' });
         await using _ = worker;
         const secret = join(worker.directory, 'secret');
@@ -336,7 +334,7 @@ describe('the sandbox', () => {
         assert.equal(report.stdout, '2\n', report.stderr);
       });
 
-      test('tells exit statuses and signals as without', async () => {
+      test('reports exit statuses and signals as they are reported without a sandbox', async () => {
         await using worker = await bench({ runAs, sandbox: 'on' });
         for (const [source, status, signal] of [
           ['exit 3', 3, null],
@@ -349,7 +347,7 @@ describe('the sandbox', () => {
         }
       });
 
-      test('ends with everything in it', async () => {
+      test('kills all its processes when the run is cancelled or times out', async () => {
         await using worker = await bench({ runAs, sandbox: 'on' });
         const runId = await worker.start(
           'setsid env -i sleep 987654 & (sleep 987654 &) ; echo up; sleep 987654',

@@ -69,7 +69,7 @@ async function withLauncher(
 }
 
 describe('the latch', () => {
-  test('lets the program start only once its process has entered, with the same pid, environment and descriptors', () =>
+  test('starts the program only after it has entered its partition, with the same pid, environment and descriptors', () =>
     withLauncher(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -107,11 +107,11 @@ describe('the latch', () => {
       assert.equal(launched.value.pid, entered);
       assert.ok(
         end.executionTimeNs <= sinceNs,
-        `the wait at the latch is not the program's: ${end.executionTimeNs}`,
+        `the wait at the latch does not count as execution time: ${end.executionTimeNs}`,
       );
     }));
 
-  test('starts nothing and leaves no shell when the process can not enter', () =>
+  test('starts nothing and leaves no shell if the process cannot enter its partition', () =>
     withLauncher(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -126,7 +126,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('gives way to an order to kill that comes meanwhile', () =>
+  test('does not start a program that is killed while it waits', () =>
     withLauncher(async (launch, directory) => {
       const mark = join(directory, 'mark');
       const kill = new AbortController();
@@ -136,7 +136,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('is left by its shell when the daemon dies', async () => {
+  test('exits without starting the program when the daemon dies', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
     const host = spawn(process.execPath, [HOST, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {

@@ -64,8 +64,8 @@ attempt('stop', lambda: os.kill(pid, signal.SIGSTOP))
 attempt('kill', lambda: os.kill(pid, signal.SIGKILL))
 `;
 
-describe('users that runs have as their own', { skip: NEEDS_ROOT }, () => {
-  test('keep neighbours from reading, writing, tracing and killing each other', async () => {
+describe('per-run users', { skip: NEEDS_ROOT }, () => {
+  test('prevent runs from reading, writing, tracing and killing each other', async () => {
     await using worker = await bench(rangeOf(2));
     const victim = await worker.start('', {
       command: 'sh -c \'echo secret > secret; mkfifo fifo; echo "$$ $PWD"; read end < fifo; echo alive\'',
@@ -88,7 +88,7 @@ describe('users that runs have as their own', { skip: NEEDS_ROOT }, () => {
     assert.equal(report.result?.isolation?.ownUser, true);
   });
 
-  test('have a group of their own, and nothing more', async () => {
+  test('have their own group and no other groups or capabilities', async () => {
     const range = rangeOf(1);
     await using worker = await bench(range);
     const { stdout } = await worker.run(
@@ -98,7 +98,7 @@ describe('users that runs have as their own', { skip: NEEDS_ROOT }, () => {
     assert.equal(stdout, `${`${range.first}\n`.repeat(3)}CapEff:\t0000000000000000\nNoNewPrivs:\t1\n`);
   });
 
-  test('leave nothing: no process that hid, no file or memory that outlives processes', async () => {
+  test('are cleaned of hidden processes, world-writable files and System V IPC objects after a run', async () => {
     const range = rangeOf(1);
     await using worker = await bench(range);
     const name = `fsched-left-${range.first}`;
@@ -110,7 +110,7 @@ for place in ('/tmp', '/var/tmp', '/dev/shm'):
     os.chmod(f'{place}/${name}/deep', 0)
 libc = ctypes.CDLL(None)
 print(libc.shmget(0, 4096, 0o1600), libc.msgget(0, 0o1600), libc.semget(0, 1, 0o1600))
-# Another process before anybody can look, for ever; without marks, session, parent or place.
+# Keeps forking to evade scans, without the run's environment, session, parent or directory.
 if os.fork() == 0:
     os.setsid()
     if os.fork() > 0: os._exit(0)
@@ -123,10 +123,7 @@ while True:
 while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     const report = await worker.run(source, python);
     assert.equal(report.state, 'succeeded', report.stderr);
-    await eventually(
-      'its user is given back',
-      () => !readdirSync(CLAIMS_DIRECTORY).includes(`${range.first}`),
-    );
+    await eventually('its user is released', () => !readdirSync(CLAIMS_DIRECTORY).includes(`${range.first}`));
     const { entries = [] } = (await listProcesses(0)) ?? {};
     assert.deepEqual(
       entries.filter(({ alive, pid }) => alive && readOwner(pid) === range.first),
@@ -139,7 +136,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     assert.equal(ipc.includes(` ${range.first} `), false, ipc);
   });
 
-  test('leave nothing of what a profiler keeps for them, wherever they put it', async () => {
+  test("are cleaned of a profiler's files, even if the program moved them", async () => {
     const profiler = new CachegrindProfiler({ searchPath: '' });
     const measure = { profiler: 'cachegrind', ways: 1, wayBytes: 65_536 } as const;
     const own = profiler.instrument(measure);
@@ -165,7 +162,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
       assert.equal(report.stdout, `${place}\n`, report.stderr);
       assert.deepEqual(seen, [`${range.first} 700`]);
       await eventually(
-        'its user is given back',
+        'its user is released',
         () => !readdirSync(CLAIMS_DIRECTORY).includes(`${range.first}`),
       );
       assert.equal(existsSync(place), false);
@@ -174,7 +171,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     }
   });
 
-  test('have each its own limit of processes', async () => {
+  test('each have their own process limit', async () => {
     await using worker = await bench(rangeOf(2), { processes: 20 });
     const greedy = (after: string) => `import os, time
 count = 0
@@ -187,12 +184,12 @@ ${after}`;
     const first = await worker.start(greedy('time.sleep(1000)'), python);
     assert.equal(await worker.written(first, '\n'), '19 11\n');
     const second = await worker.run(greedy(''), python);
-    assert.equal(second.stdout, '19 11\n', 'what a neighbour has does not count');
+    assert.equal(second.stdout, '19 11\n', 'the processes of another run do not count');
     worker.worker.cancel(first, 1);
     await worker.reported(first);
   });
 
-  test('are refused when all are in use, and had again when the run is over', async () => {
+  test('make the node reject a dispatch while all are in use, and are reused after a run finishes', async () => {
     await using worker = await bench(rangeOf(1));
     const first = await worker.start('', { command: "sh -c 'echo up; sleep 1000'" });
     await worker.written(first, 'up');
@@ -212,14 +209,14 @@ ${after}`;
     assert.equal((await worker.run('echo fine', shell)).stdout, 'fine\n');
   });
 
-  test('are refused at the start where somebody has one', async () => {
+  test('are rejected at startup if the range overlaps an existing user', async () => {
     await assert.rejects(
       bench({ first: 65_530, last: 65_534 }),
       /the user "nobody" \(65534\).*--run-uids FIRST-LAST/,
     );
   });
 
-  test('of two daemons are never the same', async () => {
+  test('are never shared between two daemons', async () => {
     const range = rangeOf(2);
     await using one = await bench(range);
     await using two = await bench(range);
@@ -232,7 +229,7 @@ ${after}`;
     for (const run of [a, b]) run?.worker.worker.cancel(run.runId, 1);
   });
 
-  test('of a daemon that was killed are swept at the next start of any', async () => {
+  test('of a killed daemon are cleaned up when any daemon starts', async () => {
     const range = rangeOf(1);
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const elsewhere = await mkdtemp(join(tmpdir(), 'fsched-crash-'));

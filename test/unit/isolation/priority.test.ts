@@ -104,7 +104,7 @@ describe('CPU priority without cgroups', () => {
     });
   }
 
-  test('cannot be left by the program', { skip: NO_SANDBOX }, async () => {
+  test('cannot be raised by the program itself', { skip: NO_SANDBOX }, async () => {
     await using bench = await LaunchBench.create({ isolation: { sandbox: 'on' } });
     await using _ = await beginCall(bench);
     const source = `import os, resource, time

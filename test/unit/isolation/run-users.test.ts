@@ -62,8 +62,8 @@ async function withUsers(
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-describe('the users of runs', () => {
-  test('are swept once for each release, however often and by whomever they are wanted back', () =>
+describe('per-run user allocation', () => {
+  test('sweeps a user once per release, even if it is released twice and several runs wait for it', () =>
     withUsers(1, async ({ users, sweeps, claims }) => {
       const first = await users.lend('/work/a-1');
       assert.ok(first !== null);
@@ -81,14 +81,14 @@ describe('the users of runs', () => {
       assert.equal([second, third].filter((lent) => lent !== null).length, 1);
       assert.deepEqual(await claims(), ['1'], 'the next run keeps its claim');
       await first.release();
-      assert.equal(sweeps.seen.length, 1, 'nobody sweeps what the next run has');
+      assert.equal(sweeps.seen.length, 1, 'a repeated release does not sweep the next run');
       const end = (second ?? third)?.release();
       sweeps.seen[1]?.end(true);
       await end;
       assert.deepEqual(await claims(), []);
     }));
 
-  test('that could not be swept are told of, and tried again until they can', () =>
+  test('reports a failed sweep as a health warning and retries until it succeeds', () =>
     withUsers(2, async ({ users, sweeps, claims, ring }) => {
       const lent = await users.lend('/work/a-1');
       const release = lent?.release();
@@ -104,11 +104,11 @@ describe('the users of runs', () => {
         return sweeps.seen.length === 3;
       });
       sweeps.seen[2]?.end(true);
-      await eventually('it is given back', () => users.trouble === null);
+      await eventually('the user is released', () => users.trouble === null);
       assert.deepEqual(await claims(), []);
     }));
 
-  test('that could not be swept are tried again a few at a time when all are wanted', () =>
+  test('retries failed sweeps a few at a time when no user is free', () =>
     withUsers(9, async ({ users, sweeps }) => {
       const lent = await Promise.all(Array.from({ length: 9 }, (_, i) => users.lend(`/work/r${i}-1`)));
       const releases = lent.map((each) => each?.release());

@@ -39,7 +39,7 @@ for (const [name, runAs] of users) {
   };
 
   describe(`the sandbox of ${name}`, { skip: NO_SANDBOX }, () => {
-    test('refuses the system calls of the list', { skip: NO_FILTER }, async () => {
+    test('blocks the system calls on the deny list', { skip: NO_FILTER }, async () => {
       await using worker = await bench();
       const numbers = Object.entries(REFUSED_CALLS).flatMap(([call, of]) => {
         const number = architecture && of[architecture];
@@ -56,7 +56,7 @@ for (const [name, runAs] of users) {
       assert.equal(report.result?.isolation?.seccomp, true);
     });
 
-    test('gives no namespaces, tracing, or sockets to the host of a virtual machine', {
+    test('blocks namespaces, tracing, and sockets to the host of a virtual machine', {
       skip: NO_FILTER,
     }, async () => {
       await using worker = await bench();
@@ -76,7 +76,7 @@ print('unshare(1)', subprocess.run(['unshare', '--user', '--map-root-user', 'id'
       assert.equal(stdout, `${spaces}clone3 -1 38\ntrace -1 1\nvsock 97\nunshare(1) True\n`, stderr);
     });
 
-    test('has nothing in memory that can be written: what a run writes is its directory', async () => {
+    test('has no writable in-memory file system, so all writes go to the run directory', async () => {
       await using worker = await bench(system);
       // Tries to write far more than its memory limit to every in-memory file system.
       const source = `import os

@@ -25,12 +25,12 @@ describe('the assembler', () => {
     [{ kind: 'return', value: 0x0005_0001 }, [0x06, 0, 0, 0, 1, 0, 5, 0]],
   ];
   for (const [statement, bytes] of instructions) {
-    test(`encodes ${statement.kind} as linux/filter.h says`, () => {
+    test(`encodes ${statement.kind} as defined in linux/filter.h`, () => {
       assert.deepEqual(bytesOf(statement, { kind: 'label', name: 'end' }, done), [...bytes, ...DONE]);
     });
   }
 
-  test('counts jumps in instructions from the next one, and labels as none', () => {
+  test('counts jump offsets from the next instruction, without counting labels', () => {
     const to = 'far';
     const program = bytesOf(
       { kind: 'equal', value: 7, to },
@@ -43,7 +43,7 @@ describe('the assembler', () => {
     assert.deepEqual(program, [0x15, 0, 2, 0, 7, 0, 0, 0, 0x05, 0, 0, 0, 1, 0, 0, 0, ...DONE, ...DONE]);
   });
 
-  test('refuses jumps that lead nowhere, back or too far, and two places of one name', () => {
+  test('rejects jumps to a missing label, backwards or too far, and duplicate labels', () => {
     const jump: Statement = { kind: 'equal', value: 0, to: 'there' };
     const there: Statement = { kind: 'label', name: 'there' };
     assert.throws(() => assemble([jump, done]), /no way leads to there/);
@@ -72,7 +72,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
     const verdict = (number: number, first = 0) =>
       judge(program, { number, first, architecture: AUDIT[architecture] });
 
-    test('refuses each call of the list, and no usual one', () => {
+    test('blocks each call on the deny list and allows common calls', () => {
       for (const [name, call] of Object.entries(REFUSED_CALLS)) {
         const number = call[architecture];
         if (number !== null) assert.equal(verdict(number), EPERM, name);
@@ -80,7 +80,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
       for (const number of USUAL[architecture]) assert.equal(verdict(number), ALLOWED, String(number));
     });
 
-    test('lets processes and threads be made, but no namespaces', () => {
+    test('allows creating processes and threads, but not namespaces', () => {
       const { clone, clone3, unshare } = JUDGED_CALLS;
       const [SIGCHLD, THREAD, FILES] = [17, 0x3d_0f00, 0x400];
       for (const flags of [SIGCHLD, THREAD]) assert.equal(verdict(clone[architecture], flags), ALLOWED);
@@ -91,11 +91,11 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
         assert.equal(verdict(clone[architecture], space | SIGCHLD), EPERM, space.toString(16));
         assert.equal(verdict(unshare[architecture], space), EPERM, space.toString(16));
       }
-      assert.equal(verdict(unshare[architecture], 0x80), EPERM, 'of time');
-      assert.equal(verdict(clone3[architecture]), ENOSYS, 'libraries then take clone');
+      assert.equal(verdict(unshare[architecture], 0x80), EPERM, 'time namespace');
+      assert.equal(verdict(clone3[architecture]), ENOSYS, 'libraries fall back to clone');
     });
 
-    test('knows sockets of four families, and one personality', () => {
+    test('allows only four socket families and the default personality', () => {
       const { socket, personality } = JUDGED_CALLS;
       for (const family of [1, 2, 10, 16]) assert.equal(verdict(socket[architecture], family), ALLOWED);
       for (const family of [0, 3, 17, 38, 40, 44])
@@ -106,7 +106,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
         assert.equal(verdict(personality[architecture], persona), EPERM);
     });
 
-    test('has never heard of newer calls and those of x32, and ends programs of another architecture', () => {
+    test('returns ENOSYS for newer and x32 calls, and kills programs of another architecture', () => {
       assert.equal(verdict(LAST_CALL), ALLOWED);
       for (const number of [LAST_CALL + 1, 0x4000_0000, 0x4000_0065, 0xffff_ffff]) {
         assert.equal(verdict(number), ENOSYS, String(number));
@@ -126,7 +126,7 @@ for (const [architecture, path] of [
   ['x64', '/usr/include/x86_64-linux-gnu/asm/unistd_64.h'],
   ['arm64', '/usr/include/asm-generic/unistd.h'],
 ] as const) {
-  test(`the numbers of ${architecture} are the kernel's`, {
+  test(`the system call numbers for ${architecture} match the kernel headers`, {
     skip: !existsSync(path) && 'linux-libc-dev is not installed',
   }, () => {
     const text = readFileSync(path, 'utf8');

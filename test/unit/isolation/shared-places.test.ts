@@ -35,8 +35,8 @@ async function withPlace(
   }
 }
 
-describe('what many runs left where all may write', () => {
-  test('is looked for once for all who wait, and removed for nobody who left nothing', async () => {
+describe('the cleanup of world-writable directories', () => {
+  test('uses one scan for all waiting users, and removes nothing for users without files', async () => {
     const looks: (readonly number[])[] = [];
     const began = Promise.withResolvers<void>();
     const free = Promise.withResolvers<void>();
@@ -59,13 +59,13 @@ describe('what many runs left where all may write', () => {
     assert.deepEqual(looks, [[1], uids]);
   });
 
-  test('stays theirs when nobody can tell', async () => {
+  test('fails if the directories cannot be scanned', async () => {
     const shared = new SharedPlaces({ places: ['/'], findOwners: async () => null });
     await assert.rejects(shared.remove([idsOf(1_900_000_000)]), /can't be listed/);
   });
 
-  describe('goes, and nothing else', { skip: NEEDS_ROOT }, () => {
-    test('with closed directories, deep ones and odd names', () =>
+  describe('removes only the files of the given user', { skip: NEEDS_ROOT }, () => {
+    test('including unreadable directories, nested ones and unusual names', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(
           x,
@@ -82,18 +82,22 @@ describe('what many runs left where all may write', () => {
         ]);
       }));
 
-    test('with what another was let put into it, and can no longer remove', () =>
+    test('including files that another user put into its directory and can no longer remove', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(x, 'mkdir d && chmod 777 d', place);
         as(y, 'echo > d/file', place);
         as(x, 'chmod 755 d', place);
-        assert.deepEqual([...(await shared.remove([idsOf(y)]))], [y], 'it may not');
+        assert.deepEqual(
+          [...(await shared.remove([idsOf(y)]))],
+          [y],
+          'it has no permission to remove its file',
+        );
         assert.deepEqual([...(await shared.remove([idsOf(x)]))], []);
         assert.deepEqual([...(await shared.remove([idsOf(y)]))], []);
         assert.deepEqual(await readdir(place), []);
       }));
 
-    test('by turns, where each has closed its directory to the other', () =>
+    test('over several rounds, if two users have locked each other out of nested directories', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(x, 'mkdir d && chmod 777 d', place);
         as(y, 'mkdir d/e && chmod 777 d/e && echo > d/e/mine', place);
@@ -108,7 +112,7 @@ describe('what many runs left where all may write', () => {
         assert.deepEqual(await readdir(place), []);
       }));
 
-    test('also where only root can still see it', () =>
+    test('and reports a leftover that only root can still see', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(y, 'mkdir d && chmod 777 d', place);
         as(x, 'echo > d/file', place);
@@ -116,7 +120,7 @@ describe('what many runs left where all may write', () => {
         assert.deepEqual(
           [...(await shared.remove([idsOf(x)]))],
           [x],
-          'whoever had the user next would own it',
+          'the next run with this uid would own the file',
         );
         await shared.remove([idsOf(y)]);
         assert.deepEqual([...(await shared.remove([idsOf(x)]))], []);

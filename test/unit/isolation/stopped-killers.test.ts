@@ -62,7 +62,10 @@ async function among(task: (user: { readonly uid: number; readonly gid: number }
 
 const ports = { clock: systemClock, logger: silentLogger };
 
-describe('programs that stop their killer', { skip: NEEDS_ROOT, timeout: HANG_MS }, () => {
+describe('programs that send SIGSTOP to the helper that kills them', {
+  skip: NEEDS_ROOT,
+  timeout: HANG_MS,
+}, () => {
   test('are killed when their user is swept', () =>
     among(async (user) => {
       assert.equal(await killUser(user, ports), true);
@@ -76,7 +79,7 @@ describe('programs that stop their killer', { skip: NEEDS_ROOT, timeout: HANG_MS
       assert.deepEqual(await livingOf(user.uid), []);
     }));
 
-  test('spare a neighbour, and root', async () => {
+  test('are killed without affecting another user or root', async () => {
     const root = spawn('sleep', ['1000'], { stdio: 'ignore' });
     const { first: other } = rangeOf(1);
     const neighbour = spawn('setpriv', ['--reuid', String(other), '--clear-groups', '--', 'sleep', '1000'], {
@@ -93,7 +96,7 @@ describe('programs that stop their killer', { skip: NEEDS_ROOT, timeout: HANG_MS
     }
   });
 
-  test('are dead before a start removes the directory of their user', async () => {
+  test('are killed at startup before their directory is removed', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-stopped-'));
     await chmod(root, 0o711);
     try {
@@ -110,7 +113,7 @@ describe('programs that stop their killer', { skip: NEEDS_ROOT, timeout: HANG_MS
         const launcher = new ProcessExecutor(options, { ...ports, logger });
         await launcher.start();
         assert.equal(launcher.trouble, null);
-        assert.deepEqual(told, ['programs are isolated'], 'the directory went with its user');
+        assert.deepEqual(told, ['programs are isolated'], 'the sweep of the user removed the directory');
         assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
         assert.deepEqual(await livingOf(uid), []);
         await launcher.stop();

@@ -51,7 +51,7 @@ const NO_PID_NAMESPACE =
   spawnSync('unshare', [...UNSHARE, 'true']).status !== 0 && 'unshare --pid does not work here';
 
 describe('claims on user ids', () => {
-  test('are had once, by whichever daemon comes first, until they are withdrawn', () =>
+  test('are exclusive across daemons until they are withdrawn', () =>
     withClaims(async ({ mine, others }) => {
       assert.equal(await mine.claim(claim(7)), true);
       assert.equal(await others.claim(claim(7)), false);
@@ -59,10 +59,10 @@ describe('claims on user ids', () => {
       assert.equal(await others.claim(claim(8)), true);
       await mine.withdraw(7);
       assert.equal(await others.claim(claim(7)), true);
-      assert.deepEqual(await swept(mine), [], 'those of a daemon that lives are its own affair');
+      assert.deepEqual(await swept(mine), [], 'the claims of a live daemon are not swept');
     }));
 
-  test('hold across PID namespaces until their daemon is killed', { skip: NO_PID_NAMESPACE }, () =>
+  test('stay valid across PID namespaces until their daemon is killed', { skip: NO_PID_NAMESPACE }, () =>
     withClaims(async ({ mine, directory }) => {
       await mine.claim(claim(8));
       const host = join(import.meta.dirname, 'claims-host.ts');
@@ -85,7 +85,7 @@ describe('claims on user ids', () => {
       assert.equal(
         (await readdir(directory)).length,
         2,
-        'only the claim and the socket of the living are left',
+        'only the claim and the socket of the live daemon are left',
       );
     }),
   );
@@ -98,7 +98,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await swept(others), []);
     }));
 
-  test('outlast the closing until they are withdrawn, also under a long path', () =>
+  test('stay valid after close until they are withdrawn, even under a long path', () =>
     withClaims(async ({ mine, others, directory }) => {
       await mine.claim(claim(7));
       mine.close();
@@ -107,7 +107,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await readdir(directory), []);
     }, 'fsched-claims-'.repeat(10)));
 
-  test('of an older daemon that died are withdrawn once nothing is left of what it ran', () =>
+  test('in the old format are withdrawn once their daemon is dead and its run is cleaned up', () =>
     withClaims(async ({ mine, directory }) => {
       const daemon = spawn('sleep', ['1000']);
       const pid = daemon.pid as number;
@@ -115,7 +115,7 @@ describe('claims on user ids', () => {
       const write = (uid: number, ticks: number, boot: string) =>
         symlink(`${pid}:${ticks}:${boot}:/work/a b-1`, join(directory, String(uid)));
       await write(7, startTicks, readBootId());
-      assert.deepEqual(await swept(mine), [], 'it still lives');
+      assert.deepEqual(await swept(mine), [], 'the daemon is still alive');
       daemon.kill('SIGKILL');
       await once(daemon, 'exit');
       assert.deepEqual(await swept(mine, false), [{ uid: 7, directory: '/work/a b-1' }]);
@@ -124,7 +124,7 @@ describe('claims on user ids', () => {
       assert.equal(await mine.claim(claim(7)), true);
     }));
 
-  test('of before a restart of the machine, or of a process that has another now, are of the dead', () =>
+  test('are orphaned if they predate a reboot or their pid has been reused', () =>
     withClaims(async ({ mine, directory }) => {
       const { pid, startTicks = 0 } = { ...readProcess(process.pid), pid: process.pid };
       await symlink(`${pid}:${startTicks}:another-boot:/work/a-1`, join(directory, '7'));
@@ -134,7 +134,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await readdir(directory), []);
     }));
 
-  test('of the dead are swept by one daemon at a time', () =>
+  test('of dead daemons are swept by one daemon at a time', () =>
     withClaims(async ({ mine, others, directory }) => {
       await symlink(`1:1:another-boot:/work/a-1`, join(directory, '7'));
       let atOnce = 0;
@@ -147,6 +147,6 @@ describe('claims on user ids', () => {
         return orphans;
       };
       await Promise.all([mine.recover(sweep), others.recover(sweep)]);
-      assert.deepEqual(seen, [7], 'the second finds it done');
+      assert.deepEqual(seen, [7], 'the second daemon finds nothing to sweep');
     }));
 });

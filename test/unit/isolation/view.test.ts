@@ -24,7 +24,7 @@ for (const [name, runAs] of users) {
     LaunchBench.create({ ...options, isolation: { runAs, sandbox: 'on' } });
 
   describe(`in the sandbox of ${name}`, { skip: NO_SANDBOX }, () => {
-    test('shows its own directory, and not the names of those of others', async () => {
+    test("a run sees its own directory, but not the names of other runs' directories", async () => {
       await using worker = await bench(system);
       const source = `import os, time
 open('here', 'w').close()
@@ -36,14 +36,14 @@ time.sleep(0.3)`;
       for (const { stdout, stderr } of reports) assert.equal(stdout, 'True 1\n[] True\n', stderr);
     });
 
-    test('has a network in which nobody ever sent anything', async () => {
+    test('a run gets a network namespace that has never carried traffic', async () => {
       await using worker = await bench();
       const source = `import socket
 def sent(): return open('/proc/net/dev').read().split('lo:')[1].split()[1]
 before = sent()
 listener = socket.create_server(('127.0.0.1', 4000))
 with socket.create_connection(('127.0.0.1', 4000)) as client:
-    # Who closes first leaves the port in use for a minute.
+    # The side that closes first leaves the port in use for a minute.
     server = listener.accept()[0]
     server.close()
     client.recv(1)
@@ -54,7 +54,7 @@ print(before, sent() != '0')`;
       }
     });
 
-    test('is who made it, and why that takes longer than it need', async () => {
+    test("the result names the sandbox's builder, and the launcher reports a missing mount template", async () => {
       await using worker = await bench();
       const { result } = await worker.run('true', { command: 'sh' });
       assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');

@@ -38,19 +38,19 @@ const written = (program: NativeProgram): string => Buffer.from(program.stdout.f
 const isAlive = (pid: number): boolean => readProcess(pid)?.alive === true;
 
 describe('the launcher', () => {
-  test('holds a program before its first instruction until it is told to go', async () => {
+  test('holds a program before its first instruction until it is released', async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const program = await start(launcher, { ...shell('echo $$'), isHeld: true });
     const ready = await program.ready;
     assert.ok(ready.ok);
-    assert.equal(readProcess(ready.value)?.group, ready.value, 'it has a group of its own by then');
+    assert.equal(readProcess(ready.value)?.group, ready.value, 'it already has its own process group');
     program.go();
     assert.deepEqual(await program.begun, { ok: true, value: undefined });
     assert.equal((await program.ended)?.exitStatus, 0);
     assert.equal(written(program), `${ready.value}\n`);
   });
 
-  test('refuses one that is killed while it is held, and says what kept others from starting', {
+  test('reports the step at which a start failed, including a kill while the program is held', {
     skip: NEEDS_VFORK,
   }, async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
@@ -76,7 +76,7 @@ describe('the launcher', () => {
     }
   });
 
-  test('gives a program the CPUs and limits that it is to have, and no descriptors or privileges', async () => {
+  test('applies the requested CPUs and limits, and passes no extra descriptors or privileges', async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const script = 'ulimit -n; grep -E "^(Cpus_allowed_list|NoNewPrivs)" /proc/self/status; ls /proc/self/fd';
     const status = await readFile('/proc/self/status', 'latin1');
@@ -88,7 +88,7 @@ describe('the launcher', () => {
     assert.equal(written(program), `77\nNoNewPrivs:\t1\nCpus_allowed_list:\t${cpu}\n0\n1\n2\n3\n`);
   });
 
-  test('measures the program alone', { skip: NEEDS_OWN_MEMORY }, async () => {
+  test('reports the resource usage of the program only', { skip: NEEDS_OWN_MEMORY }, async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const program = await start(launcher, {
       ...shell('read go; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done'),
@@ -102,7 +102,7 @@ describe('the launcher', () => {
     assert.ok(peakMemoryBytes > 500_000 && peakMemoryBytes < 8_000_000, `${peakMemoryBytes}`);
   });
 
-  test('ends all that a program started, whatever that did to get away', { skip: NEEDS_REAPER }, async () => {
+  test('kills all descendants of a program, even detached ones', { skip: NEEDS_REAPER }, async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const script =
       '(setsid setsid sleep 1000 & echo $!) ; (cd /; env -i /bin/sleep 1000 >/dev/null 2>&1 & echo $!)';
@@ -113,7 +113,7 @@ describe('the launcher', () => {
     assert.deepEqual(pids.filter(isAlive), []);
   });
 
-  test('fills the directory of a program, gives it over, and removes it when few files are all that is left', async () => {
+  test('fills the run directory, transfers its ownership, and removes it if it has few files', async () => {
     const root = await realpath(await mkdtemp(join(tmpdir(), 'fsched-launcher-')));
     await using launcher = new NativeLauncher(path, silentLogger);
     const source = join(root, 'source');
@@ -142,7 +142,7 @@ describe('the launcher', () => {
     await rm(root, { recursive: true });
   });
 
-  test('has a program make itself ready, and counts what it does from when it is asked', async () => {
+  test('warms up a program, and counts its usage only from when it gets its request', async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const script =
       'i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; times; kill -STOP $$; cat <&4; cat; cat /dev/stdin';
@@ -162,7 +162,7 @@ describe('the launcher', () => {
     assert.deepEqual([(await unasked.ended)?.isContained, (await unasked.ended)?.signal], [true, 9]);
   });
 
-  test('leaves it to the daemon what a signal to all of a service means, and programs have it as ever', async () => {
+  test('ignores a SIGTERM sent to the whole service, which programs still receive', async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const program = await start(
       launcher,
@@ -177,17 +177,17 @@ describe('the launcher', () => {
     assert.equal(written(program), 'up\ntold\n');
   });
 
-  test('ends its programs with the daemon, also when that is killed', { skip: NEEDS_REAPER }, async () => {
+  test('kills its programs when its connection to the daemon closes', { skip: NEEDS_REAPER }, async () => {
     const launcher = new NativeLauncher(path, silentLogger);
     const program = await start(launcher, shell('setsid sleep 1000 & echo $!; exec sleep 1000'));
-    const pid = Number(await eventually('its number', () => /^\d+\n/.exec(written(program))?.[0]));
+    const pid = Number(await eventually('its pid', () => /^\d+\n/.exec(written(program))?.[0]));
     // This closes the socket, as the daemon's exit would.
     await launcher[Symbol.asyncDispose]();
     assert.equal(isAlive(pid), false);
     assert.equal(await program.ended, null);
   });
 
-  test('is started anew when it was killed; of its programs nobody knows how they ended, but none is alive', async () => {
+  test('is restarted after it is killed, and its programs die with an unknown outcome', async () => {
     await using launcher = new NativeLauncher(path, silentLogger);
     const program = await start(launcher, shell('exec sleep 1000'));
     const ready = await program.ready;

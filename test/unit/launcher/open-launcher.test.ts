@@ -34,7 +34,7 @@ async function whyNone(given: LauncherPlaces): Promise<string> {
 }
 
 describe('the launcher of a node', () => {
-  test('is the one of the package where that runs', async () => {
+  test('is the packaged one if that runs', async () => {
     await using given = await places();
     await copyFile(LAUNCHER_PATH ?? '', join(given.shipped, NAME));
     const opened = await openLauncher(given, silentLogger);
@@ -43,7 +43,7 @@ describe('the launcher of a node', () => {
     assert.equal(launcher.path, join(given.shipped, NAME));
   });
 
-  test('is made once where that of the package does not run, or is of another version', {
+  test('is compiled once if the packaged one does not run or has another version', {
     skip: NO_COMPILER,
   }, async () => {
     await using given = await places();
@@ -59,7 +59,7 @@ describe('the launcher of a node', () => {
     }
   });
 
-  test('can not be had without one that runs, a compiler, and a place for what it makes; each is told', async () => {
+  test('fails with the reason if it has no working binary, compiler or output directory', async () => {
     await using given = await places();
     assert.match(await whyNone(given), /^the package has no launcher that .*install a C compiler \(gcc\)/);
     const broken = join(given.shipped, NAME);
@@ -78,7 +78,7 @@ describe('the launcher of a node', () => {
     }
   });
 
-  test('is missed as soon as it can not be started again, until it can', async () => {
+  test('raises a health warning while it cannot be restarted', async () => {
     await using given = await places();
     const path = join(given.shipped, NAME);
     await copyFile(LAUNCHER_PATH ?? '', path);

@@ -11,7 +11,7 @@ test('a delay doubles with each failure, from the first to the longest', () => {
   );
 });
 
-test('a spread delay lies between its half and its whole', () => {
+test('a jittered delay is between half and all of the original', () => {
   const at = (next: number) => spread(1000, { next: () => next, id: () => '' });
   assert.deepEqual([0, 0.5, 0.999].map(at), [500, 750, 999.5]);
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { writeDurably } from '../../../node/os/durable-file.ts';
 
-test('a file is written for its owner only, in directories that are made for it, and replaces the one before', async () => {
+test('a durable write replaces the file, and creates it and its directories for the owner only', async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-durable-'));
   const path = join(directory.path, 'deep', 'file');
   await writeDurably(path, 'one');
@@ -16,7 +16,7 @@ test('a file is written for its owner only, in directories that are made for it,
   assert.deepEqual(await readdir(join(directory.path, 'deep')), ['file']);
 });
 
-test('a draft that a crash left, open to others, is not written on', async () => {
+test('a world-readable temporary file left by a crash is not reused', async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-durable-'));
   const path = join(directory.path, 'file');
   await writeFile(`${path}.new`, 'half', { mode: 0o644 });

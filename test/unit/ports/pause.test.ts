@@ -13,7 +13,7 @@ function watched(clock: FakeClock, signal?: AbortSignal) {
   return { ended, state };
 }
 
-test('a pause lasts as long as it was asked to', async () => {
+test('a pause lasts for the requested time', async () => {
   const clock = new FakeClock(1000);
   const { ended, state } = watched(clock);
   clock.advance(999);
@@ -23,7 +23,7 @@ test('a pause lasts as long as it was asked to', async () => {
   await ended;
 });
 
-test('an abort ends it, before or while it lasts, and nothing is left behind', async () => {
+test('an abort before or during a pause ends it and removes its listener', async () => {
   const clock = new FakeClock(1000);
   await pause(clock, 1000, AbortSignal.abort());
   const controller = new AbortController();
@@ -33,7 +33,7 @@ test('an abort ends it, before or while it lasts, and nothing is left behind', a
   assert.equal(getEventListeners(controller.signal, 'abort').length, 0);
 });
 
-test('one that ends by itself no longer listens to its signal', async () => {
+test('a pause that completes removes its abort listener', async () => {
   const clock = new FakeClock(1000);
   const { signal } = new AbortController();
   const { ended } = watched(clock, signal);

@@ -30,7 +30,7 @@ async function listening(listener: RequestListener) {
   return { seen, post, port, [Symbol.asyncDispose]: stop };
 }
 
-test('what is answered by 2xx is taken, whatever else is said', async () => {
+test('a 2xx response counts as delivered, whatever its body', async () => {
   await using server = await listening((_, response) => {
     response.writeHead(204).end();
   });
@@ -40,7 +40,7 @@ test('what is answered by 2xx is taken, whatever else is said', async () => {
   assert.equal(await endless.post('127.0.0.1'), 'taken');
 });
 
-test('nobody is followed to where an answer leads, nor waited for without end', async () => {
+test('a redirect is not followed, and a missing response times out', async () => {
   await using server = await listening((_, response) => {
     response.writeHead(302, { location: '/elsewhere' }).end();
   });
@@ -50,7 +50,7 @@ test('nobody is followed to where an answer leads, nor waited for without end', 
   assert.equal(await silent.post('127.0.0.1', LOOPBACK, 50), 'it did not respond within 50 ms');
 });
 
-test('nothing goes inside by an address or by a name, however it is written, unless it is allowed', async () => {
+test('a private address is refused in any notation or by name, unless it is allowed', async () => {
   await using server = await listening((_, response) => {
     response.end();
   });
@@ -60,7 +60,7 @@ test('nothing goes inside by an address or by a name, however it is written, unl
   assert.equal(await server.post('localhost'), 'taken');
 });
 
-test('where nobody answers is told, and does no harm', async () => {
+test('a refused connection is returned as a failure', async () => {
   const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
   const outcome = await send('http://127.0.0.1:1/', {}, '');
   assert.match(outcome.ok ? '' : outcome.error.message, /ECONNREFUSED/);

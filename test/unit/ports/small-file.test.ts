@@ -28,7 +28,7 @@ const READERS = [
 
 for (const [name, read] of READERS) {
   describe(name, () => {
-    test('reads a file, also an empty one', async () => {
+    test('reads a regular file, including an empty one', async () => {
       const path = join(folder, 'file');
       await writeFile(path, 'secret\n');
       assert.equal(await read(path), 'secret\n');
@@ -37,7 +37,7 @@ for (const [name, read] of READERS) {
       assert.equal(await read('/dev/null'), '');
     });
 
-    test('reads a FIFO to its end, from a writer who comes and writes late', async () => {
+    test('reads a FIFO to its end if the writer opens it and writes late', async () => {
       const path = fifo();
       const writer = spawn('sh', [
         '-c',
@@ -49,7 +49,7 @@ for (const [name, read] of READERS) {
       writer.kill();
     });
 
-    test('gives a FIFO up that nobody writes to, or whose writer says nothing', async () => {
+    test('times out on a FIFO that has no writer, or whose writer sends nothing', async () => {
       const lonely = fifo();
       await assert.rejects(read(lonely, { patienceMs: 60 }), /timed out waiting/);
       const silent = fifo();
@@ -58,18 +58,18 @@ for (const [name, read] of READERS) {
       writer.kill();
     });
 
-    test('does not read for ever what has no end', async () => {
+    test('rejects an endless file', async () => {
       await assert.rejects(read('/dev/zero'), /wrong file/);
     });
 
-    test('says what the system says of what is no file', async () => {
+    test('passes on the system error for a directory or a missing file', async () => {
       await assert.rejects(read(folder), { code: 'EISDIR' });
       await assert.rejects(read(join(folder, 'nothing')), { code: 'ENOENT' });
     });
   });
 }
 
-test('the process substitution of a shell keeps working', () => {
+test("a shell's process substitution can be read as a file", () => {
   const program = `
     import { readSmallFile } from ${JSON.stringify(new URL('../../../node/os/small-file.ts', import.meta.url).href)};
     console.log(await readSmallFile(process.argv[1]));`;

@@ -30,12 +30,12 @@ async function ownerIn(rows: readonly string[], rows6: readonly string[] = []): 
   }
 }
 
-test('the owner is that of the other end, not of ours', async () => {
+test('the owner of a connection is the user of the remote socket, not of the local one', async () => {
   assert.equal(await ownerIn([row(OURS, THEIRS, { uid: 0 }), row(THEIRS, OURS)]), 1234);
   assert.equal(await ownerIn([row(OURS, THEIRS, { uid: 0 })]), null);
 });
 
-test('a socket without a process is nobody, though the kernel calls it root', async () => {
+test('a socket without a process has no owner, although the kernel reports uid 0', async () => {
   // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK, and then ESTABLISHED without a process.
   for (const state of ['04', '05', '06', '09'])
     assert.equal(await ownerIn([row(THEIRS, OURS, { state, uid: 0, inode: 0 })]), null, state);
@@ -46,24 +46,24 @@ test('a socket without a process is nobody, though the kernel calls it root', as
   );
 });
 
-test('a neighbour with half of the address is somebody else', async () => {
+test('a socket that matches only one of the two endpoints is ignored', async () => {
   const others = [row(THEIRS, `${LOCAL}:2009`, { uid: 0 }), row(`${LOCAL}:9C41`, OURS, { uid: 0 })];
   assert.equal(await ownerIn(others), null);
 });
 
-test('a program that reaches IPv4 through a socket of IPv6 is found there', async () => {
+test('an IPv4 connection made through an IPv6 socket is found in the IPv6 table', async () => {
   const zeros = '0'.repeat(8);
   const mapped = zeros + zeros + (endianness() === 'LE' ? 'FFFF0000' : '0000FFFF');
   assert.equal(await ownerIn([], [row(mapped + THEIRS, mapped + OURS)]), 1234);
 });
 
-test('beyond loopback nobody has an owner', async () => {
+test('a connection that is not on loopback has no owner', async () => {
   const owners = new SocketOwners();
   for (const address of ['10.0.0.1', '::', 'fe80::1', '128.0.0.1', '::ffff:10.0.0.1', undefined])
     assert.equal(await owners.ownerOf({ address, port: 1 }, { address, port: 2 }), null, address);
 });
 
-test('many connections at once are all told, by the kernel itself', async () => {
+test('the owners of many concurrent connections are found in the real socket tables', async () => {
   await using server = createServer();
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

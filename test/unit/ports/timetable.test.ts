@@ -17,7 +17,7 @@ function times(cron: string, after: string, count: number, timezone = 'Europe/Be
   return found;
 }
 
-test('a daily time that summer time leaves out comes an hour later that day; one that there is twice comes once', () => {
+test('a daily time fires when the clocks jump past it in spring, and only once when it repeats in autumn', () => {
   assert.deepEqual(times('30 2 * * *', '2025-03-29T00:00Z', 3), [
     '03-29T01:30',
     '03-30T01:00',
@@ -30,24 +30,24 @@ test('a daily time that summer time leaves out comes an hour later that day; one
   ]);
 });
 
-test('times that are named in a list count as such, too', () => {
+test('a time in a list of hours also fires only once when daylight saving time ends', () => {
   assert.deepEqual(times('30 2,14 * * *', '2025-10-26T00:00Z', 2), ['10-26T00:30', '10-26T13:30']);
 });
 
-test('what comes every half an hour does so whatever the clocks show', () => {
+test('a half-hourly schedule keeps its interval across daylight saving changes', () => {
   const spring = ['03-30T00:30', '03-30T01:00', '03-30T01:30'];
   assert.deepEqual(times('*/30 * * * *', '2025-03-30T00:00Z', 3), spring);
   const autumn = ['10-26T00:30', '10-26T01:00', '10-26T01:30', '10-26T02:00'];
   assert.deepEqual(times('*/30 * * * *', '2025-10-26T00:00Z', 4), autumn);
 });
 
-test('names, nicknames and the last day of a month are understood; UTC has no summer', () => {
+test('day names, nicknames and the last day of the month are supported, and UTC has no daylight saving time', () => {
   assert.deepEqual(times('0 9 * * MON-FRI', '2025-03-28T12:00Z', 2, 'UTC'), ['03-31T09:00', '04-01T09:00']);
   assert.deepEqual(times('@monthly', '2025-03-28T12:00Z', 1, 'UTC'), ['04-01T00:00']);
   assert.deepEqual(times('0 0 L * *', '2025-02-01T00:00Z', 2, 'UTC'), ['02-28T00:00', '03-31T00:00']);
 });
 
-test('what is no expression or no zone is refused with a clause that says what to write', () => {
+test('an invalid expression or time zone is rejected with advice on what to write', () => {
   const refusal = (cron: string, timezone = 'UTC') => {
     const read = readTimetable({ cron, timezone });
     return read.ok ? null : read.error;
@@ -61,7 +61,7 @@ test('what is no expression or no zone is refused with a clause that says what t
   );
 });
 
-test('a day that there never is has no time', () => {
+test('an expression for a date that does not exist never fires', () => {
   const read = readTimetable({ cron: '0 0 30 2 *', timezone: 'UTC' });
   assert.ok(read.ok);
   assert.deepEqual([read.value.after(0), read.value.until(Date.parse('2025-01-01'))], [null, null]);
