@@ -1,4 +1,4 @@
-/** The master and a node count the ways that are lent alike: it neither overbooks nor wastes. */
+/** The master and a node count allocated ways alike, so the master neither overbooks nor wastes ways. */
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -27,10 +27,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ end: fc.nat(20) }) },
 );
 
-/** Plenty of CPUs: only ways shall decide. */
+/** Enough CPUs that only ways limit placement. */
 const CPUS = Array.from({ length: 100 }, (_, cpu) => cpu);
 
-/** No two free ways are together, but the pool can grow by one on either side, for a run that waits there. */
+/** No two free ways are adjacent, but the pool can grow by one way on either side for a waiting run. */
 const WAITS_BETWEEN_PARTITIONS: [Step[], number, 1 | 2] = [
   [
     { ways: 1, sensitive: false },
@@ -93,7 +93,7 @@ for (const [name, make] of NODES) {
             const sensitive = 'sensitive' in todo ? todo.sensitive : true;
             const request = { runId: `r${index}`, attempt: 1, domain: 0, ways, sensitive };
             const answer = await rig.drive(partitions.acquire(request));
-            // A domain without any way left is as good as none: the master asks for no more ways than it has.
+            // Skip requests for more ways than the domain has, which the master never makes.
             if (placed === null && ways > view.ways) continue;
             const told = `${JSON.stringify(request)} with ${JSON.stringify(view)}`;
             assert.ok(answer.ok || placed === null, `overbooked: ${told}`);

@@ -1,4 +1,4 @@
-/** The indexes of the runs that aren't over are what going over all runs gives, whatever became of them. */
+/** The indexes of unfinished runs must always equal a full scan of the runs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -25,7 +25,7 @@ const demand: fc.Arbitrary<Partial<RunSpec>> = fc.constantFrom(
 );
 const attempts = fc.integer({ min: 1, max: 3 });
 
-/** Most of them by the fence that the run has: those that are stale change nothing. */
+/** Most steps carry the run's current fence, because stale ones change nothing. */
 const anyStep: fc.Arbitrary<(stateStore: StateStore) => Command> = fc.oneof(
   fc
     .record({ id: ids, demand, placed: fc.option(placement) })

@@ -10,7 +10,7 @@ test('a member is drained until it is told otherwise, or removed', () => {
   assert.deepEqual(drain(true), { ok: false, code: 'NOT_FOUND' });
   apply({ type: 'member-put', member: memberOf(id) });
   assert.deepEqual([drain(true), stateStore.isDrained(id)], [{ ok: true }, true]);
-  // News of its address don't change that.
+  // An address update does not change the drain state.
   apply({ type: 'member-put', member: memberOf(id, { addresses: ['/ip4/10.0.0.9/tcp/1'] }) });
   assert.equal(stateStore.isDrained(id), true);
   assert.deepEqual([drain(false), stateStore.isDrained(id)], [{ ok: true }, false]);

@@ -20,14 +20,14 @@ export const TASK: Task = {
 export const spec = (id: string, changes: Partial<RunSpec> = {}): RunSpec =>
   specOf({ id, taskId: TASK.id, ...changes });
 
-/** Of a run that waited for too long. */
+/** Expires a run that was queued for too long. */
 export const EXPIRE = { type: 'run-expire', state: 'timed_out', reason: 'too late' } as const;
 
 export function assignment(changes: Partial<Assignment> = {}): Assignment {
   return { node: 'node-a', domain: 0, ways: 4, term: 1, attempt: 1, atMs: 1_001, ...changes };
 }
 
-/** Tables with one task, and a function that applies commands to them as the log would. */
+/** A state store with one task, and a function that applies commands to it as the log would. */
 export function stateWithTask(options: ConstructorParameters<typeof StateStore>[0] = {}): {
   readonly stateStore: StateStore;
   readonly apply: (command: Command) => ReturnType<StateStore['apply']>;
@@ -44,7 +44,7 @@ export function stateWithTask(options: ConstructorParameters<typeof StateStore>[
 
 export const LLC = { ways: 16, wayBytes: 1024, cpuModel: 'test' } as const;
 
-/** As what the trainer proposes; better than its base. */
+/** A model as the trainer proposes it, which scores better than its base. */
 export function candidate(changes: Partial<ModelVersion> = {}): Omit<ModelVersion, 'version'> {
   const score = { loss: 1, within: 0.9, waysRatio: 1.2, questions: 100 };
   return {

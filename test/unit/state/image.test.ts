@@ -1,4 +1,4 @@
-/** An image of the tables is the tables: what comes after it gives the same on both. */
+/** A restored snapshot equals the original state, and later commands have the same effect on both. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -26,7 +26,7 @@ const requeue = (runId: string): Command => ({
   ...{ type: 'run-requeue', runId, attempt: 1, reason: 'its node is gone', atMs: 66_000 },
 });
 
-/** A run that takes too long on node-a, and whose second attempt is on node-b. */
+/** A straggler on node-a with a speculative attempt on node-b. */
 function race(changes: Partial<RunSpec> = {}) {
   const made = stateWithTask();
   const wish = spec('r', { race: true, ...changes });

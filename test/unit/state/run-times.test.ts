@@ -7,7 +7,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
-/** Tables, and a function that lets a run of the task succeed. */
+/** A state store, and a function that adds a successful run of the task. */
 function setUp() {
   const { stateStore, apply } = stateWithTask();
   let count = 0;

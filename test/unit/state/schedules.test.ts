@@ -45,7 +45,7 @@ test('what passed while it was paused is settled; a second word of it changes no
   pause(false, 900);
   assert.equal(state()?.settledAtMs, 500, 'what is due meanwhile stays due');
   pause(true, 910);
-  // By the clock of another master.
+  // The clock of another master may be behind.
   pause(false, 50);
   assert.equal(state()?.settledAtMs, 500);
 });
@@ -66,7 +66,7 @@ test('one that was deleted and made again is another: runs of the old one say no
 
 test('tables without schedules are those of a node that knows none', () => {
   const { stateStore, apply, before } = withSchedule();
-  // As the last version before schedules told it.
+  // The fingerprint from the last version without schedules.
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');
   assert.notEqual(stateStore.fingerprint(), before);
   apply({ type: 'schedule-delete', id });

@@ -32,7 +32,7 @@ test('secrets are taken under the current key only, and not while a member that 
   assert.deepEqual(create('t3', K1), STALE);
   assert.deepEqual(apply({ type: 'run-create', spec: { ...run, id: 'r2' }, assignment: null }), STALE);
   assert.equal(stateStore.run('r2'), undefined);
-  // Without secrets all goes on.
+  // Commands without secrets are not affected.
   assert.deepEqual(apply({ type: 'task-create', task: { ...TASK, id: 't4' } }), { ok: true });
 });
 
@@ -59,7 +59,7 @@ test('the secrets of a task are sealed anew, and it stays the function of its na
   assert.notEqual(stateStore.fingerprint(), before);
   assert.deepEqual(stateStore.taskNamed(TASK.name), task('t2', K2));
   assert.deepEqual(stateStore.task('t2'), task('t2', K2));
-  // The function of the name is another task.
+  // Resealing an older version does not make it the newest.
   assert.deepEqual(apply({ type: 'task-secrets', taskId: TASK.id, secrets: [] }), { ok: true });
   assert.equal(stateStore.taskNamed(TASK.name)?.id, 't2');
   assert.deepEqual(renew('nope', K2), { ok: false, code: 'NOT_FOUND' });

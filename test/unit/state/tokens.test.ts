@@ -42,7 +42,7 @@ test('a removed member comes back neither by its token nor by one that was made 
   assert.deepEqual(apply({ type: 'member-remove', id: A, atMs: 10 }), { ok: true });
   assert.deepEqual(apply(admit(A, 11)), { ok: false, code: 'REVOKED' });
   assert.deepEqual(apply(admit(A, 11, tokenId('another token of before'))), { ok: false, code: 'REMOVED' });
-  // Nor does anybody else by the token that let it in.
+  // The token that admitted it is revoked for other nodes too.
   assert.deepEqual(apply(admit(B, 11)), { ok: false, code: 'REVOKED' });
   apply(put({ createdAtMs: 12 }, 'a token made afterwards'));
   assert.deepEqual(apply(admit(A, 13, tokenId('a token made afterwards'))), { ok: true });
@@ -97,7 +97,7 @@ test('members of a log of format 1 may vote and came in by no token', () => {
   assert.deepEqual(stateStore.member(A), { ...member, apiToken: null, mayVote: true, joinedBy: null });
   assert.deepEqual(stateStore.apply(format1({ type: 'member-remove', id: A }), 3), { ok: true });
   assert.deepEqual(stateStore.members(), []);
-  // What is the same in both is read as it was.
+  // Commands that are the same in both formats are read unchanged.
   const same = encodeCommand({ type: 'model-select', version: 0 });
   assert.deepEqual(stateStore.apply(Uint8Array.from([1, ...same.subarray(1)]), 4), { ok: true });
 });

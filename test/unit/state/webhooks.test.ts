@@ -62,7 +62,7 @@ test('a name is taken once; without webhooks the tables are those of a node that
   assert.notEqual(stateStore.fingerprint(), before);
   assert.deepEqual(apply({ type: 'webhook-delete', id: 'id-of-all' }), { ok: true });
   assert.deepEqual(apply({ type: 'webhook-delete', id: 'id-of-all' }), { ok: false, code: 'NOT_FOUND' });
-  // As the last version before schedules and webhooks told it.
+  // The fingerprint from the last version without schedules and webhooks.
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');
 });
 

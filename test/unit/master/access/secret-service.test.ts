@@ -1,4 +1,4 @@
-/** Members with keys of their own, a master among them, and the tables that all of them have. */
+/** A master and several members, each with its own key ring, over one shared state. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ type Name = (typeof NAMES)[number];
 const SECRET: Secret = { name: 'PASSWORD', value: new TextEncoder().encode('hunter2') };
 const OWNER = 'task t2';
 
-/** `a` is master, `b` and `c` vote with it, `d` may vote, and `w` only carries out runs. */
+/** `a` is master, `b` and `c` are voters, `d` is a learner that may vote, and `w` is only a worker. */
 async function setUp() {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-vault-'));
   const { stateStore, apply } = stateWithTask();
@@ -35,7 +35,7 @@ async function setUp() {
   const ids = Object.fromEntries(NAMES.map((name) => [name, peerId(name)])) as Record<Name, string>;
   for (const name of NAMES)
     apply({ type: 'member-put', member: memberOf(ids[name], { mayVote: name !== 'w' }) });
-  /** Whoever asks goes on with a majority: the others write their keys later. */
+  /** The master continues once a majority has the key, so cleanup must wait for the remaining writes. */
   const underWay = new Set<Promise<unknown>>();
   const noted = <T>(work: Promise<T>): Promise<T> => {
     underWay.add(work);
@@ -84,7 +84,7 @@ async function setUp() {
       logger: silentLogger,
     });
   const vault = masterOf('a');
-  /** Time passes until it holds. */
+  /** Advances the clock until the condition holds. */
   const until = (what: string, condition: () => boolean) =>
     eventually(what, async () => {
       clock.advance(1_000);
@@ -92,7 +92,7 @@ async function setUp() {
     });
   const current = (): string => stateStore.clusterKey.current ?? assert.fail('there is no key');
   const holders = (id = current()): string => NAMES.filter((name) => ring(name).key(id)).join('');
-  /** As an upload does it. */
+  /** Seals a secret and creates a task with it, as an upload does. */
   const upload = async () => {
     const sealed = await vault.seal(OWNER, [SECRET]);
     assert.ok(sealed.ok, JSON.stringify(sealed));

@@ -26,7 +26,7 @@ const TOKEN = 'the join token of a cluster';
 const nonce = new Uint8Array(32);
 const NOW_MS = new FakeClock().nowMs();
 
-/** What `joiner` shows to `answerer` of the token, when it asks for this row. */
+/** The token proof that a joining node presents to `answerer` when it requests this row. */
 function shown(answerer: string, member: NewMember, token = TOKEN): ShownProof {
   const credential = joinCredential(token);
   const parties = { dialler: member.id, answerer, ...purposeOf({ type: 'join', member }) };
@@ -47,7 +47,7 @@ function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   const admission = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   apply({ type: 'join-token-put', token: joinTokenOf(TOKEN, token), replaces: null });
   for (const id of [FRIEND, LIAR]) apply({ type: 'member-put', member: memberOf(id) });
-  /** `ok`, or the code of the refusal. */
+  /** Returns `ok`, or the code of the refusal. */
   const ask = async (from: string, request: Extract<ControlRequest, { type: 'admit' | 'admit-joiner' }>) => {
     const answer = await admission.answer(from, request);
     return answer.type === 'refused' ? answer.code : answer.type;
@@ -67,7 +67,7 @@ test('no member changes the row of another, or admits anybody by its word', asyn
   const before = stateStore.fingerprint();
   for (const id of [FRIEND, MASTER, STRANGER]) {
     assert.equal(await ask(LIAR, { type: 'admit', member: row(id) }), 'NOT_YOURSELF', id);
-    // All that a member knows of the token is its key.
+    // A member knows only the token's key, which is not enough to sign a proof.
     const made = { ...shown(LIAR, row(id)), signature: new Uint8Array(64).fill(1) };
     assert.equal(await ask(LIAR, { type: 'admit-joiner', member: row(id), proof: made }), 'NOT_PROVED', id);
     const own = { ...shown(LIAR, row(id)), bearer: { type: 'peer', id: LIAR } as const };
@@ -79,7 +79,7 @@ test('no member changes the row of another, or admits anybody by its word', asyn
 test('who is no member any more does not come back by announcing itself', async () => {
   const { ask, apply, stateStore } = setUp();
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER) }), 'NOT_YOURSELF');
-  // Its news may be on the way to the log when it is removed.
+  // An address update may still be in flight when the member is removed.
   apply({ type: 'member-remove', id: FRIEND, atMs: 5 });
   const late = apply({ type: 'member-put', member: memberOf(FRIEND, { name: 'late' }) });
   assert.deepEqual(late, { ok: false, code: 'REMOVED' });
@@ -224,7 +224,7 @@ test('a removed member is let in neither by its proof of before nor by a token o
   assert.equal(await ask(FRIEND, old), 'REVOKED', 'a member that kept the proof brings it again');
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), spare)), 'REMOVED');
   assert.equal(await ask(FRIEND, joined(FRIEND, row(peerId('new')))), 'REVOKED', 'under another peer id');
-  // By the order of the log, whatever the clocks of the masters say.
+  // Log order decides which token is newer, regardless of the masters' clocks.
   const next = 'a token for it';
   apply({ type: 'join-token-put', token: joinTokenOf(next, { createdAtMs: 1 }), replaces: null });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), next)), 'ok');
@@ -244,7 +244,7 @@ test('a token for workers makes members that never vote, however they come', asy
   const invited = peerId('invited');
   assert.ok((await admission.invited(tokenId(TOKEN), row(invited))).ok);
   for (const id of [STRANGER, invited]) assert.equal(stateStore.member(id)?.mayVote, false);
-  // Nor by news of itself, or by another token.
+  // Announcing a change does not grant a vote either.
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
   assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });

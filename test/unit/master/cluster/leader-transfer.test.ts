@@ -12,7 +12,7 @@ import { stateWithTask } from '../../state/fixtures.ts';
 
 const [A, B, C, L] = ['a', 'b', 'c', 'l'].map(peerId) as [string, string, string, string];
 
-/** A leads B and C; C has more of the log, and L has no vote. */
+/** A leads the voters B and C. C has more of the log than B, and L is a learner. */
 function setUp() {
   const clock = new FakeClock();
   const { stateStore, apply } = stateWithTask();

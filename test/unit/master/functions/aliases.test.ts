@@ -1,4 +1,4 @@
-/** The alias service over real tables. */
+/** The alias service over a real state store. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

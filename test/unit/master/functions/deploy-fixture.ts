@@ -25,7 +25,7 @@ import { assignment, finish, stateWithTask } from '../../state/fixtures.ts';
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 
-/** The master's function services over real tables. The test plays the worker by finishing build runs. */
+/** The master's function services over a real state store. The test plays the worker by finishing build runs. */
 export function setUp(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'fsched-deploy-test-'));
   t.after(() => rmSync(root, { recursive: true }));

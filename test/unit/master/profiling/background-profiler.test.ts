@@ -21,14 +21,14 @@ const PROFILE: Profile = {
   points: [{ ways: 16, seconds: [1] }],
 };
 
-/** A master's background profiler over real tables; runs of its benchmarks last until `work` ends them. */
+/** A background profiler over a real state store. Its benchmark runs last until `work` finishes them. */
 function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const lines: string[] = [];
   let sequence = 0;
-  /** Node A can simulate, B can't. */
+  /** Node A has a simulator, and node B does not. */
   const hear = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
     sequence += 1;
     const profilers = node === A ? ['cachegrind', 'wallclock'] : ['wallclock'];
@@ -76,7 +76,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   const profiler = create();
   profiler.start();
 
-  /** A run of a user that is over, or with `assigned` null one that waits. */
+  /** Creates a finished user run, or a queued one if `assigned` is null. */
   const run = (id: string, changes: Partial<RunSpec>, assigned: 'a node' | null = 'a node'): void => {
     apply({ type: 'run-create', spec: spec(id, changes), assignment: assigned && assignment({ node: B }) });
     if (assigned) apply(finish(id));
@@ -88,7 +88,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
     for (const id of [A, B]) hear({}, id);
     await settled();
   };
-  /** Ends the runs of benchmarks, one after the other, until none comes any more. */
+  /** Finishes benchmark runs one by one, until no new one starts. */
   const work = async (how: Partial<ReturnType<typeof finish>> = {}): Promise<void> => {
     for (;;) {
       await settled();
@@ -149,7 +149,7 @@ describe('which size is worth a profile', () => {
     assert.equal(next([done()], by('wallclock')), null);
     assert.equal(next([done()], by('resctrl')), 1000);
     assert.equal(next([done()], by('cachegrind', 'python2')), null);
-    // Cachegrind would measure its compiler, unless somebody wanted that.
+    // Cachegrind would measure the JIT compiler, so it is used only if it was requested before.
     assert.equal(next([done({ command: 'node' })], by('resctrl', 'node')), null);
     assert.equal(next([done({ command: 'node' })], by('cachegrind', 'node')), 1000);
   });
@@ -208,7 +208,7 @@ describe('a master with nothing else to do', () => {
     run('r2', {}, null);
     await pass();
     assert.deepEqual(sizes(), []);
-    // Both CPUs of node A are taken; B has room, and no valgrind.
+    // Both CPUs of node A are taken. Node B has capacity but no valgrind.
     apply({ type: 'run-assign', runId: 'r2', assignment: assignment({ node: A }) });
     apply({ type: 'run-create', spec: spec('r3'), assignment: assignment({ node: A }) });
     await pass();

@@ -40,27 +40,27 @@ export interface Ending {
   readonly error?: string;
   readonly enforcement?: RunResult['enforcement'];
   readonly processes?: ProcessCensus;
-  /** Of the simulated cache. */
+  /** The misses in the simulated cache. */
   readonly llMisses?: number;
-  /** Of all numbers of ways, by one execution. */
+  /** The times for all way counts, from one execution. */
   readonly curve?: Measurement['curve'];
-  /** Bytes a second, by the counters of the hardware. */
+  /** Bytes per second, as measured by hardware counters. */
   readonly bandwidth?: number;
-  /** Pages that the program got. */
+  /** The memory pages that the program used. */
   readonly pages?: number;
 }
 
-/** A cluster that carries out measurements as the test says. `measure` null: the program by itself. */
+/** A cluster whose measurements are scripted by the test. A null `measure` is the baseline run. */
 export class Bench {
   readonly plans: MeasurePlan[] = [];
-  /** Input sizes, one for each of the plans. */
+  /** The input size of each plan. */
   readonly sizes: number[] = [];
   readonly cancelled: string[] = [];
   readonly clock = new FakeClock();
   readonly state = stateWithTask();
   domains: readonly DomainOffer[] = [DOMAIN];
   carryOut: (measure: Measure | null, inputSize: number) => Ending | 'never' = () => ({});
-  /** Knows nothing: where a measured point doesn't settle it, any number of ways may be too few. */
+  /** A predictor without prior knowledge: any way count that no measured point decides may be too few. */
   predict = ([known]: readonly MeasuredCurve[], { ways }: CacheGeometry): Prediction => {
     const full = known?.points.at(-1)?.seconds[0] ?? 1;
     const slow = known?.points.filter(({ seconds }) => (seconds[0] ?? 0) > 1.05 * full) ?? [];

@@ -133,7 +133,7 @@ describe('half the input size', () => {
       bench.sizes.length = 0;
       assert.ok((await bench.benchmark({ inputSize: 700 })).ok);
       assert.equal(bench.sizes.includes(350), isHalved, profiler);
-      // Or by somebody else, while it was being measured.
+      // The same holds if another benchmark stores that profile during the measurement.
       const raced = setUp();
       raced.carryOut = (measure, inputSize) => {
         if (inputSize === 350) raced.state.apply({ type: 'profile-put', profile: known });
@@ -190,7 +190,7 @@ describe('the memory bandwidth of a point', () => {
       return { enforcement: 'enforced', ...(bandwidth !== undefined && { bandwidth }) };
     };
     assert.deepEqual(bench.measured, []);
-    // Of [null, 16, 1, 1, 16, 1, 16]; the first is no part of the profile.
+    // The runs have [null, 16, 1, 1, 16, 1, 16] ways. The baseline run is not part of the profile.
     assert.deepEqual(await bandwidths(bench), [
       [1, 25],
       [16, 80],

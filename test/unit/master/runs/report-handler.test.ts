@@ -25,7 +25,7 @@ const loud = (byte: number, fence = FENCE): AttemptReport => ({
   result: { ...resultOf(), stdout: noise(byte), stderr: noise(byte + 100) },
 });
 
-/** A desk of one run that is placed on WORKER. `replicate` may be made to wait, or to fail. */
+/** A handler with one run that is placed on WORKER. `replicate` can be made to block or to fail. */
 function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = false) {
   const { stateStore, apply } = stateWithTask();
   const proposed: string[] = [];

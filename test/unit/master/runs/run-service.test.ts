@@ -30,7 +30,7 @@ function setUp() {
       statusCache: { get: () => undefined },
       scheduler: {
         admit: async (spec) => {
-          // As long as a majority's disks take.
+          // Simulates the delay of a quorum write.
           await settled();
           const result = apply({ type: 'run-create', spec, assignment: null });
           const run = stateStore.run(result.runId ?? spec.id);
@@ -70,7 +70,7 @@ function setUp() {
 }
 
 describe('a run of a function', () => {
-  /** As REST asks for it, after profiles by these instruments. */
+  /** Submits a run after the function was benchmarked with these profilers. */
   async function specOf(
     profilers: readonly { readonly profiler: ProfilerName; readonly seconds: readonly number[] }[],
     inputSize = 100,
@@ -157,7 +157,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     for (const over of [false, true]) {
       if (over) apply({ type: 'run-cancel', runId: 'run-1', atMs: 5 });
       assert.equal(await submit(1, [{ name: 'A', value: a }]), 'run-1');
-      // Nothing is kept that would tell the two apart.
+      // Only names and sizes are stored, so the two values cannot be distinguished.
       assert.equal(await submit(1, [{ name: 'A', value: b }]), 'run-1');
       assert.equal(await submit(1, [{ name: 'A', value: a.subarray(1) }]), 'CONFLICT');
       assert.equal(await submit(1, [{ name: 'B', value: a }]), 'CONFLICT');

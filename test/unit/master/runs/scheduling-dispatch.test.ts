@@ -19,7 +19,7 @@ test('a node is told what more ways than a run has would bring it', async () => 
 
 describe('a node that could not start a run', () => {
   const [A, B, C] = [notice(NODE_A), notice(NODE_B), notice(peerId('node-c'))];
-  /** Its node says that it can't be started there; returns where it is then, null: it may go nowhere else. */
+  /** Reports that the run cannot start on its node. Returns its next node, or null if it may not move. */
   const fails = async ({ stateStore, apply, scheduler }: ReturnType<typeof setUp>, id: string) => {
     const run = stateStore.run(id);
     assert.ok(run?.assignment);
@@ -45,7 +45,7 @@ describe('a node that could not start a run', () => {
     };
     assert.equal(await placed('r2', 'python3 -O'), second);
     assert.equal(await placed('r3'), second);
-    // More than the other has room for waits, and lets runs of other programs pass.
+    // Runs that exceed the other node's capacity wait, and runs of other programs pass them.
     for (const id of ['r4', 'r5']) await placed(id);
     assert.equal(stateStore.run('r5')?.state, 'queued');
     assert.equal(await placed('r6', 'node'), first);

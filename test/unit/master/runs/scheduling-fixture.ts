@@ -25,7 +25,7 @@ export function notice(node: string, ways = 16, cpus = 4): CapacityNotice {
   return noticeOf(node, { cpus, domains: [domainOf({ cpus: ids, ways, freeWays: ways, wayBytes: 1 })] });
 }
 
-/** A scheduler over real tables; every proposal is applied at once, as if a majority had it. */
+/** A scheduler over a real state store. Every proposal is applied at once, as if it had been committed. */
 export function setUp(
   options: {
     readonly queueLimit?: number;
@@ -112,7 +112,7 @@ export function setUp(
   };
 }
 
-/** Makes its domain the best fit for whatever comes. */
+/** Makes the domain the best fit for every run. */
 export const hungry = (domain: CapacityNotice['domains'][number]): CapacityNotice['domains'][number] => ({
   ...domain,
   ways: 63,

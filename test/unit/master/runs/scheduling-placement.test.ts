@@ -92,7 +92,7 @@ describe('of the nodes that have room', () => {
       ],
     });
     let made = 0;
-    /** @returns a letter for the node of each; a dash: it waits */
+    /** @returns the letter of each run's node, or a dash for a queued run */
     const place = async (count: number, wish: Partial<RunSpec>): Promise<string> => {
       let letters = '';
       while (letters.length < count) {
@@ -102,7 +102,7 @@ describe('of the nodes that have room', () => {
       }
       return letters;
     };
-    /** One after the other, rather on the first node. */
+    /** Executes runs with these durations one after another, preferring the first node. */
     const take = async (...times: number[]): Promise<string> => {
       const llc = { ways: 16, wayBytes: 1, cpuModel: 'any' };
       let letters = '';
@@ -156,7 +156,7 @@ function named(...changes: readonly Partial<CapacityNotice>[]) {
   for (const { node, name } of nodes)
     bench.apply({ type: 'member-put', member: { ...memberOf(node), name } });
   let made = 0;
-  /** @returns why it has its node, or why it waits */
+  /** @returns the placement reason, or why the run is queued */
   const place = async (wish: Partial<RunSpec> = {}): Promise<string> => {
     const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
     assert.ok(answer.ok);

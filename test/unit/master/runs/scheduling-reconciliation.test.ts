@@ -124,7 +124,7 @@ test('what the master knows of free ways is what a look at all runs gives, whate
         clock.advance(1);
         await settled();
       }
-      // Nodes tell that cancelled programs are gone.
+      // A fresh notice confirms that the cancelled programs have exited.
       clock.advance(1);
       hearAll();
       const known = nodes.map((node) => ({ ...node, takesRuns: !stateStore.isDrained(node.node) }));

@@ -1,4 +1,4 @@
-/** Runs that take much too long, under a master that has a second attempt made of those that may be raced. */
+/** Speculative execution of runs that take much longer than usual. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { emptyStatus } from '../../../../node/consensus/status-view.ts';
@@ -19,7 +19,7 @@ import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/
 const [A, B] = [peerId('node-a'), peerId('node-b')];
 const SECONDS = 10;
 
-/** Three runs of the function have taken ten seconds, and another is on node A. Nodes have room for one of them. */
+/** Three runs of the function took ten seconds each, and a fourth is on node A. Each node fits one run. */
 async function setUp(
   options: { readonly nodes?: readonly string[]; readonly asked?: Partial<RunSpec> } = {},
 ) {

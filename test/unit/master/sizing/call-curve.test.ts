@@ -13,7 +13,7 @@ import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
-/** Believes the first curve as it was measured. */
+/** Returns the first curve exactly as it was measured. */
 class MeasuredPredictor extends CurveFitPredictor {
   override predict([curve]: readonly MeasuredCurve[]): Prediction {
     if (curve === undefined) return NOTHING_KNOWN;
@@ -25,7 +25,9 @@ class MeasuredPredictor extends CurveFitPredictor {
   }
 }
 
-/** A block that was placed before any benchmark. Returns the wanted ways and the first slowdown of its order. */
+/**
+ * A block that was placed before any benchmark. `curve` returns the wanted ways and first slowdown of its dispatch.
+ */
 function blockWith(changes: Partial<RunSpec>) {
   const { stateStore, apply, statusCache, clock, scheduler } = setUp();
   const planner = new WayPlanner({

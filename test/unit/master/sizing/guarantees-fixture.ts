@@ -1,4 +1,4 @@
-/** Guarantees over real tables, ledger and scheduler. Unless a test says otherwise, a process needs 4 of 16 ways. */
+/** Guarantees over a real state store, ledger and scheduler. By default, a process needs 4 of 16 ways. */
 import { Guarantees } from '../../../../node/master/instances/guarantees.ts';
 import { InstanceLedger } from '../../../../node/master/instances/ledger.ts';
 import { NOTHING_KNOWN } from '../../../../predictor/types.ts';
@@ -92,7 +92,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
   /** The ways of its active guarantees. */
   const ways = (task: Task) =>
     records(task).flatMap((each) => (each.state === 'active' ? each.assignment.ways : []));
-  /** As the nodes would confirm them. */
+  /** Removes the draining records, as if their nodes had confirmed. */
   const removeDrained = () =>
     Promise.all(stateStore.instances.all().map((each) => each.state === 'draining' && ledger.remove(each)));
   const report = ({ id }: Task, cpus: number, samples: readonly CallSample[] = []) =>

@@ -65,7 +65,7 @@ function setUp() {
       logger: silentLogger,
     },
   );
-  /** Tasks with a curve that sees the cache. */
+  /** Creates tasks that have a cache curve. */
   const measure = (count: number, from = 0): void => {
     for (let i = from; i < from + count; i += 1) {
       apply({ type: 'task-create', task: { ...TASK, id: `t${i}` } });

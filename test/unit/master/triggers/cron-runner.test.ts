@@ -12,8 +12,7 @@ import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** A cluster whose masters come and go; time stands at `since`. */
-/** What makes the master fail. */
+/** Parameters that make run submission throw. */
 const BROKEN = '{';
 
 function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') {
@@ -52,12 +51,12 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   const schedule = scheduleOf('nightly', { createdAtMs: clock.nowMs(), ...changes });
   apply({ type: 'schedule-put', schedule });
   const now = () => stateStore.schedules.get(schedule.id);
-  /** Hour and minute of the times that have runs. */
+  /** The hour and minute of each due time that has a run. */
   const runs = () =>
     [...stateStore.runs()].map(({ spec: { idempotencyKey } }) =>
       new Date(Number(idempotencyKey?.split(' ')[2])).toISOString().slice(11, 16),
     );
-  /** A second at a time, as the timekeeper looks. */
+  /** Advances one second at a time, as the cron runner ticks. */
   const pass = async (ms: number) => {
     for (let left = ms; left > 0; left -= 1000) {
       clock.advance(Math.min(1000, left));
@@ -97,12 +96,12 @@ describe('due times', () => {
       await pass(4.5 * MINUTE - 1);
       clock.advance(1);
       first.stop();
-      // What was proposed may be committed after all.
+      // The proposal may still be committed.
       state.mayCommit = isCommitted;
       for (let turn = 0; turn < 5; turn++) await settled();
       assert.equal(runs().length, isCommitted ? 1 : 0);
       state.mayCommit = true;
-      // Even if the run is forgotten by then.
+      // That holds even if the run has expired by then.
       if (isCommitted) {
         apply({ ...finish('run1') });
         apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });
@@ -125,7 +124,7 @@ describe('due times', () => {
 });
 
 describe('times that passed without a master', () => {
-  /** Three hours and a half. */
+  /** By default the outage lasts three and a half hours. */
   async function afterOutage(missed: Schedule['missed'], outageMs = 3.5 * HOUR) {
     const all = setUp({ cron: '0 * * * *', missed });
     all.clock.advance(outageMs);

@@ -41,7 +41,7 @@ const refusal = (answer: Answer<unknown>) => (answer.ok ? null : answer.error);
 
 test('a schedule tells when it is next due; while it is paused it is not', async () => {
   const { create, service } = setUp();
-  // It is the night to 15 November 2023.
+  // The fake clock starts on the evening of 14 November 2023.
   const made = granted(await create());
   assert.equal(made.nextAtMs, Date.parse('2023-11-15T01:30:00Z'));
   assert.deepEqual([made.schedule.parameters, made.schedule.createdBy], ['{"input_size":5}', 'root']);

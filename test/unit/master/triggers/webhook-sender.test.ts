@@ -56,7 +56,7 @@ function setUp(response: Partial<PostFailure> = {}) {
     apply({ ...finish(id), atMs: clock.nowMs() });
   };
   const pass = async (ms: number) => {
-    // It looks each second, unless it is still at what it saw before.
+    // The sender ticks each second, but skips a webhook whose previous batch is still in progress.
     for (const part of [ms - 1000, 1000]) {
       clock.advance(part);
       for (let turn = 0; turn < 40; turn++) await settled();
