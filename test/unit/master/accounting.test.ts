@@ -65,7 +65,7 @@ const NODES: readonly [string, (rig: Rig) => Promise<Partitions>][] = [
 
 for (const [name, make] of NODES) {
   describe(`a node ${name}`, () => {
-    test('takes what the master places there, and the master places what it would take', async () => {
+    test('a node accepts exactly the runs that the master places on it', async () => {
       const property = fc.asyncProperty(
         fc.array(step, { maxLength: 40, size: 'max' }),
         fc.constantFrom(3, 5, 16),
@@ -114,7 +114,7 @@ for (const [name, make] of NODES) {
   });
 }
 
-test('sixteen runs that gain nothing share four ways, as the master counts', async () => {
+test('the master and the node agree that sixteen cache-insensitive runs share four ways', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const held: Holder[] = [];
@@ -139,10 +139,10 @@ test('sixteen runs that gain nothing share four ways, as the master counts', asy
   }
   assert.equal(place(demand, look()), null, 'the pool is full');
   assert.ok((await node.acquire({ ways: 1, sensitive: false, runId: 'x', attempt: 1, domain: 0 })).ok);
-  assert.equal(place(specOf({ ways: 6 }), look())?.ways, 6, 'the other ways are lent');
+  assert.equal(place(specOf({ ways: 6 }), look())?.ways, 6, 'the other ways can still be allocated');
 });
 
-test('what a node could lend at all is told alike while ways are on their way to a run, or back', async () => {
+test('a node reports the same total ways while ways are being allocated or released', async () => {
   await using rig = new Rig({ machine: { minCbmBits: 2 } });
   const told = new Set<number | undefined>();
   const look = () => {

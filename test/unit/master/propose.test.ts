@@ -4,7 +4,7 @@ import { proposeTo, unavailable } from '../../../node/master/propose.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-test('what another node said at length is refused, and neither thrown nor put into the log', async () => {
+test('a command with an oversized field fails as INVALID without throwing or reaching the log', async () => {
   let proposed = 0;
   const consensus = {
     propose: async () => {

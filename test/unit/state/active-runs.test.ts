@@ -85,7 +85,7 @@ function checkIndexes(stateStore: StateStore): void {
   }
 }
 
-test('indexes of active runs are what a look at all runs gives, after any commands and from an image', () => {
+test('the indexes of active runs equal a full scan, after any commands and after a restore', () => {
   const waiting = fc.array(demand, { minLength: 5, maxLength: 10 });
   fc.assert(
     fc.property(waiting, fc.array(anyStep, { maxLength: 80, size: 'max' }), (demands, steps) => {

@@ -124,7 +124,7 @@ test('a snapshot restores full-size arrays as they were when it was taken', () =
   );
 });
 
-test("room is made only from the tenant's own finished arrays", () => {
+test("only the tenant's own finished arrays are evicted", () => {
   const table = new ArrayTable();
   table.apply(create({ tenant: 'other' }));
   table.apply({ type: 'array-cancel', ...target });

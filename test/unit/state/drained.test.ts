@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { memberOf, peerId } from '../../builders/nouns.ts';
 import { stateWithTask } from './fixtures.ts';
 
-test('a member is drained until it is told otherwise, or removed', () => {
+test('a member stays drained until it is undrained or removed', () => {
   const { stateStore, apply } = stateWithTask();
   const id = peerId('a');
   const drain = (drained: boolean) => apply({ type: 'member-drain', id, drained, atMs: 1 });

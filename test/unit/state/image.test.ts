@@ -20,7 +20,7 @@ function restored(stateStore: StateStore, options: ConstructorParameters<typeof 
   return copy;
 }
 
-test('tables from an image are the same, and go on alike', () => {
+test('a state restored from a snapshot equals the original, and stays equal under further commands', () => {
   for (let seed = 1; seed <= cases(12); seed += 1) {
     const options = { keptFinishedRuns: 20 };
     const workload = stateWorkload(prng(seed));
@@ -34,12 +34,12 @@ test('tables from an image are the same, and go on alike', () => {
       if (index % 100 !== 0) continue;
       assert.equal(copy.fingerprint(), original.fingerprint(), `seed ${seed}, entry ${index}`);
       copy = restored(original, options);
-      assert.equal(copy.fingerprint(), original.fingerprint(), `seed ${seed}, image after entry ${index}`);
+      assert.equal(copy.fingerprint(), original.fingerprint(), `seed ${seed}, snapshot after entry ${index}`);
     }
   }
 });
 
-test('an image is of the moment in which it was asked for, however late it is read', () => {
+test('a snapshot holds the state at the time it was taken, however late it is read', () => {
   const { stateStore, apply } = stateWithTask();
   const before = stateStore.fingerprint();
   const chunks = stateStore.snapshot();
@@ -53,7 +53,7 @@ test('an image is of the moment in which it was asked for, however late it is re
   assert.equal(copy.fingerprint(), before);
 });
 
-test('what is no chunk, or of a later version, is refused and changes nothing', () => {
+test('a malformed or newer snapshot chunk is refused and changes nothing', () => {
   const { stateStore } = stateWithTask();
   const before = stateStore.fingerprint();
   const [chunk] = encodeRows([{ type: 'finished', ids: ['r'] }]);

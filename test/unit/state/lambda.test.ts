@@ -48,7 +48,7 @@ function setUp() {
 const versions = (stateStore: StateStore) =>
   stateStore.versionsOf('f').map(({ id, version }) => `${id}@${version}`);
 
-test('an update takes the number of an unpublished version, and of no other', () => {
+test('an update reuses the version number only of an unpublished version', () => {
   const { stateStore, apply, add, lookUp } = setUp();
   add('a', 'unpublished');
   add('b', 'unpublished');
@@ -92,7 +92,7 @@ test('an alias publishes the version that it points to', () => {
   assert.deepEqual([versions(stateStore), lookUp('1')?.task.id], [['a@1', 'b@2'], 'a']);
 });
 
-test('a URL ends with its function or alias, and an alias shows its access', () => {
+test("a URL is deleted with its function or alias, and an alias mirrors its URL's access", () => {
   const { stateStore, apply, add, put, remove } = setUp();
   const ofAlias = { ...PUBLIC, alias: 'live', url: { ...URL, label: 'f--live' } };
   const key = { tenant: 'default', functionName: 'f', name: 'live' };

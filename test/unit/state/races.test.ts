@@ -40,7 +40,7 @@ const OK = { ok: true } as const;
 const STALE = { ok: false, code: 'STALE' } as const;
 
 describe('whichever attempt succeeds first gives the result', () => {
-  test('the second: the run has its node, times and output, and counts it as an attempt', () => {
+  test('a winning speculative attempt gives the run its node, times and output, and counts as an attempt', () => {
     const { stateStore, apply, statesOf } = race();
     assert.deepEqual(apply(bySecond), OK);
     assert.deepEqual(statesOf(), ['succeeded', 'succeeded']);
@@ -51,10 +51,10 @@ describe('whichever attempt succeeds first gives the result', () => {
     assert.deepEqual(run?.rival, rival);
     assert.deepEqual(stateStore.activeRuns(), []);
     assert.deepEqual([apply(byFirst()), apply(bySecond), apply(finish('s'))], [STALE, STALE, STALE]);
-    assert.equal(stateStore.runTimes(TASK.id)[0]?.times.length, 1, 'its time is known once');
+    assert.equal(stateStore.runTimes(TASK.id)[0]?.times.length, 1, 'its duration is recorded once');
   });
 
-  test('the first: the second is cancelled with it', () => {
+  test('a winning original attempt cancels the speculative one', () => {
     const { stateStore, apply, statesOf } = race();
     assert.deepEqual(apply(byFirst()), OK);
     assert.deepEqual(statesOf(), ['succeeded', 'cancelled']);
@@ -63,7 +63,7 @@ describe('whichever attempt succeeds first gives the result', () => {
     assert.deepEqual(apply(bySecond), STALE);
   });
 
-  test('the second also wins while the run waits for another place', () => {
+  test('a speculative attempt can also win while the run is requeued', () => {
     const { stateStore, apply, statesOf } = race();
     apply(requeue('r'));
     assert.deepEqual(statesOf(), ['queued', 'assigned']);
@@ -72,22 +72,22 @@ describe('whichever attempt succeeds first gives the result', () => {
   });
 });
 
-describe('without success', () => {
+describe('an unsuccessful attempt', () => {
   for (const state of ['failed', 'timed_out'] as const)
-    test(`of the first (${state}) both are over`, () => {
+    test(`the speculative attempt is cancelled when the original ends as ${state}`, () => {
       const { apply, statesOf } = race();
       apply(byFirst(state));
       assert.deepEqual(statesOf(), [state, 'cancelled']);
     });
 
-  test('of the first, which is to be tried again, the second goes on', () => {
+  test('the speculative attempt continues when the original fails and will be retried', () => {
     const retry = { times: 1, backoffMs: 0, exits: null, timeouts: false };
     const { apply, statesOf } = race({ retry });
     apply(byFirst('failed'));
     assert.deepEqual(statesOf(), ['queued', 'assigned']);
   });
 
-  test('cancelled by request both are over', () => {
+  test('cancelling a run also cancels its speculative attempt', () => {
     const { apply, statesOf } = race();
     apply(cancel('r'));
     assert.deepEqual(statesOf(), ['cancelled', 'cancelled']);
@@ -98,7 +98,7 @@ describe('without success', () => {
     ['loses its node', requeue('s'), 'lost'],
     ['is cancelled by itself', cancel('s'), 'cancelled'],
   ] as const)
-    test(`where the second ${what} the run goes on, and gets no other`, () => {
+    test(`when the speculative attempt ${what}, the run continues and gets no other`, () => {
       const { stateStore, apply, statesOf } = race();
       assert.deepEqual(apply(step), OK);
       assert.deepEqual(statesOf(), ['assigned', ended]);
@@ -109,7 +109,7 @@ describe('without success', () => {
     });
 });
 
-test('nobody is raced unasked, twice, without a place, or by what has none', () => {
+test('a speculative attempt needs opt-in, a placed run and a placement of its own, and is created only once', () => {
   const { stateStore, apply } = race();
   assert.deepEqual(apply({ ...enter, spec: rivalSpec('t') } as Command), STALE);
   const of = (runId: string, id: string) => rivalSpec(id, { rivalOf: { runId, expectedMs: 1 } });
@@ -131,10 +131,14 @@ test('nobody is raced unasked, twice, without a place, or by what has none', () 
   const foreign = { ...finish('runs'), rival: 's' };
   assert.deepEqual(apply(foreign), STALE, "a run is not ended by another's second attempt");
   assert.deepEqual(apply({ ...finish('r'), rival: 'nobody' }), { ok: false, code: 'NOT_FOUND' });
-  assert.deepEqual(apply({ ...bySecond, state: 'failed' } as Command), STALE, 'its failure is its own');
+  assert.deepEqual(
+    apply({ ...bySecond, state: 'failed' } as Command),
+    STALE,
+    'a speculative failure does not end the run',
+  );
 });
 
-test('a tenant pays for the ways of both, and has one run; a webhook is told of one', () => {
+test('a tenant is charged for the ways of both attempts but one run, and a webhook gets one event', () => {
   const { stateStore, apply } = stateWithTask();
   const tenant = { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
   apply({ type: 'tenant-put', tenant });
@@ -148,7 +152,7 @@ test('a tenant pays for the ways of both, and has one run; a webhook is told of 
   assert.deepEqual(pending, ['r']);
 });
 
-test('whatever happens in whatever order, both are over once the run is, and an image tells the same', () => {
+test('in any order of commands, a speculative attempt ends with its run, and a snapshot agrees', () => {
   const steps: readonly Command[] = [
     ...[bySecond, secondFails, byFirst(), byFirst('failed'), cancel('r'), cancel('s')],
     ...[requeue('r'), requeue('s'), enter],
@@ -164,7 +168,7 @@ test('whatever happens in whatever order, both are over once the run is, and an 
         apply(command);
         const [run, rival] = [stateStore.run('r'), stateStore.run('s')];
         assert.ok(run && rival);
-        assert.ok(isTerminal(rival) || isPlaced(rival), 'a second attempt never waits');
+        assert.ok(isTerminal(rival) || isPlaced(rival), 'a speculative attempt is never queued');
         if (!isTerminal(run)) continue;
         assert.ok(isTerminal(rival));
         assert.deepEqual([stateStore.activeRuns(), stateStore.placedCount], [[], 0]);

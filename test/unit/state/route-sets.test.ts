@@ -36,7 +36,7 @@ test('a route set needs its feature, functions of its own tenant and a free host
   );
 });
 
-test('route sets are replaced whole, survive a snapshot and end with their tenant', () => {
+test('route sets are replaced whole, survive a snapshot and are deleted with their tenant', () => {
   const { stateStore, apply, put } = setUp();
   apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
   apply({ type: 'task-create', task: { ...TASK, id: 'own', tenant: 'acme' } });

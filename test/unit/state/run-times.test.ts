@@ -47,7 +47,7 @@ describe('run times', () => {
     assert.notEqual(evidenceOf([{ ...profile, calls: 3 }], of(), 20_000).drift, null);
   });
 
-  test('a run that succeeded leaves its time, with where it ran', () => {
+  test('a successful run records its duration, ways and cache', () => {
     const { run, of, stateStore } = setUp();
     run({ result: { enforcement: 'enforced' } });
     const time = {
@@ -68,7 +68,7 @@ describe('run times', () => {
     assert.equal(stateStore.versions().observations, 1);
   });
 
-  test('the pages that the last run got are known beside, also after an image, and are no part of the tables', () => {
+  test("the page count of the last run survives a restore, but is not stored in the snapshot's series", () => {
     const usage = (minorFaults: number, peakMemoryBytes = 0) => ({
       result: { usage: { userNs: 1, systemNs: 1, minorFaults, peakMemoryBytes } },
     });
@@ -89,10 +89,10 @@ describe('run times', () => {
       [false],
     );
     counted.run({ inputSize: 7, ...usage(900, 2 ** 30) });
-    assert.equal(counted.of().at(-1)?.pages, undefined, 'huge pages are few, and tell nothing');
+    assert.equal(counted.of().at(-1)?.pages, undefined, 'huge pages are not counted');
   });
 
-  test('failed runs, benchmarks, measured and warm runs and those of older nodes leave none', () => {
+  test('failed runs, benchmarks, measured runs, pre-warmed runs and runs of older nodes record no time', () => {
     const { run, of, stateStore } = setUp();
     run({}, { state: 'failed' });
     run({}, { result: null });
@@ -106,13 +106,13 @@ describe('run times', () => {
     assert.equal(stateStore.versions().runs, 16);
   });
 
-  test('a time counts for the ways that the run had with spare ones', () => {
+  test('a time is recorded for the ways that the run had, including spare ones', () => {
     const { run, of } = setUp();
     run({ result: { usualWays: 11 } });
     assert.equal(of()[0]?.times[0]?.ways, 11);
   });
 
-  test('the last ones are kept, of the sizes that were run last', () => {
+  test('only the latest times of the most recently used sizes are retained', () => {
     const { run, of } = setUp();
     for (let i = 0; i < KEPT_TIMES + 5; i += 1) run({ seconds: 1 + i / 1e6 });
     const [series] = of();
@@ -122,15 +122,12 @@ describe('run times', () => {
     run({ seconds: 1 });
     run({ inputSize: 1000 });
     assert.equal(of().length, KEPT_SIZES);
-    assert.ok(
-      !of().some(({ inputSize }) => inputSize === 1),
-      'the one without a run for the longest is gone',
-    );
+    assert.ok(!of().some(({ inputSize }) => inputSize === 1), 'the least recently used size is evicted');
     assert.equal(of().at(-1)?.inputSize, 1000);
     assert.ok(of().some(({ inputSize }) => inputSize === 100));
   });
 
-  test('commands are kept apart', () => {
+  test('times of different commands are separate series', () => {
     const { run, of } = setUp();
     run();
     run({ command: 'pypy' });
@@ -144,10 +141,10 @@ describe('run times', () => {
   });
 });
 
-describe('a change of behaviour', () => {
+describe('a change in run time', () => {
   const held = { enforcement: 'enforced' } as const;
 
-  test('is seen once five runs agree on it, and stays known after the times before are gone', () => {
+  test('a change is detected once five runs agree, and is remembered after the earlier times are evicted', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 8; i += 1) run({ seconds: 1 + i / 100, result: held });
     for (let i = 0; i < 4; i += 1) run({ seconds: 2, result: held });
@@ -162,13 +159,13 @@ describe('a change of behaviour', () => {
     assert.deepEqual(of()[0]?.change, change);
   });
 
-  test('that leads back is forgotten', () => {
+  test('a change is forgotten when the times return to their old level', () => {
     const { run, of } = setUp();
     for (const seconds of [1, 2, 1]) for (let i = 0; i < 10; i += 1) run({ seconds, result: held });
     assert.equal(of()[0]?.change, null);
   });
 
-  test('is not seen in noise, nor by one wild run, nor in runs with other ways', () => {
+  test('noise, a single outlier and runs with other ways do not count as a change', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 30; i += 1) run({ seconds: i % 2 ? 1 : 2, result: held });
     assert.equal(of()[0]?.change, null);
@@ -177,7 +174,7 @@ describe('a change of behaviour', () => {
     assert.equal(of().at(-1)?.change, null);
   });
 
-  test('takes more and clearer runs where nothing held the ways', () => {
+  test('detecting a change takes more runs if the ways were not enforced', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 20; i += 1) run({ seconds: 1 });
     for (let i = 0; i < 9; i += 1) run({ seconds: 2 });

@@ -21,7 +21,7 @@ function withSchedule() {
   return { stateStore, apply, run, state, before };
 }
 
-test('the run of a due time settles it in the same step; no time goes back', () => {
+test('creating a scheduled run settles its due time in the same step, and a settled time cannot be skipped', () => {
   const { run, state, apply } = withSchedule();
   assert.equal(state()?.settledAtMs, 100);
   run('a', 300);
@@ -35,7 +35,7 @@ test('the run of a due time settles it in the same step; no time goes back', () 
   assert.equal(state()?.lastRun?.runId, 'a');
 });
 
-test('what passed while it was paused is settled; a second word of it changes nothing', () => {
+test('resuming a schedule settles the paused period, and resuming again changes nothing', () => {
   const { apply, state } = withSchedule();
   const pause = (paused: boolean, atMs: number) => apply({ type: 'schedule-pause', id, paused, atMs });
   pause(true, 200);
@@ -43,14 +43,14 @@ test('what passed while it was paused is settled; a second word of it changes no
   pause(false, 500);
   assert.deepEqual([state()?.paused, state()?.settledAtMs], [false, 500]);
   pause(false, 900);
-  assert.equal(state()?.settledAtMs, 500, 'what is due meanwhile stays due');
+  assert.equal(state()?.settledAtMs, 500, 'later due times stay due');
   pause(true, 910);
   // The clock of another master may be behind.
   pause(false, 50);
   assert.equal(state()?.settledAtMs, 500);
 });
 
-test('one that was deleted and made again is another: runs of the old one say nothing of it', () => {
+test('a recreated schedule ignores the runs of the deleted one', () => {
   const { stateStore, apply, run, state } = withSchedule();
   const again = { ...SCHEDULE, id: 'another', createdAtMs: 200 };
   assert.deepEqual(apply({ type: 'schedule-put', schedule: again }), { ok: false, code: 'EXISTS' });
@@ -64,7 +64,7 @@ test('one that was deleted and made again is another: runs of the old one say no
   assert.equal(state()?.lastRun?.runId, 'own');
 });
 
-test('tables without schedules are those of a node that knows none', () => {
+test('a state without schedules has the fingerprint of a release that predates them', () => {
   const { stateStore, apply, before } = withSchedule();
   // The fingerprint from the last version without schedules.
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');

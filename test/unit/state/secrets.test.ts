@@ -17,7 +17,7 @@ const task = (id: string, keyId: string) => ({ ...TASK, id, secrets: [sealed(key
 const STALE = { ok: false, code: 'STALE' };
 const MEMBER = memberOf(peerId('a'));
 
-test('secrets are taken under the current key only, and not while a member that was removed knows it', () => {
+test('secrets are accepted only under the current key, and not while a removed member knows it', () => {
   const { stateStore, apply } = stateWithTask();
   const create = (id: string, keyId: string) => apply({ type: 'task-create', task: task(id, keyId) });
   assert.deepEqual(create('t2', K1), STALE);
@@ -36,7 +36,7 @@ test('secrets are taken under the current key only, and not while a member that 
   assert.deepEqual(apply({ type: 'task-create', task: { ...TASK, id: 't4' } }), { ok: true });
 });
 
-test('a key that was made before a removal is refused: who was removed may have had it', () => {
+test("a key that was created before a member's removal is refused", () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: MEMBER });
   apply({ type: 'member-remove', id: MEMBER.id, atMs: 1 });
@@ -46,7 +46,7 @@ test('a key that was made before a removal is refused: who was removed may have 
   assert.ok(stateStore.clusterKey.isFresh);
 });
 
-test('the secrets of a task are sealed anew, and it stays the function of its name', () => {
+test("resealing a task's secrets does not change which version is the newest", () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: K1, removals: 0 });
   apply({ type: 'task-create', task: task('t2', K1) });
@@ -67,7 +67,7 @@ test('the secrets of a task are sealed anew, and it stays the function of its na
   assert.equal(stateStore.clusterKey.current, null);
 });
 
-test('a run that is over keeps the names and sizes of its secrets, and can be told from another by them', () => {
+test('a finished run keeps the names and sizes of its secrets, for comparing repeated requests', () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: K1, removals: 0 });
   const secrets = [sealed(K1, 'A'), sealed(K1, 'B')];
@@ -105,7 +105,7 @@ test('a run that is over keeps the names and sizes of its secrets, and can be to
   }
 });
 
-test('tasks and runs of a log of format 1 have no secrets', () => {
+test('tasks and runs from a format 1 log have no secrets', () => {
   const stateStore = new StateStore();
   const format1 = (command: unknown): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
   const { secrets: _, ...oldTask } = TASK;

@@ -25,14 +25,14 @@ const PROFILE: Profile = {
 };
 
 describe('tasks', () => {
-  test('the newest task with a name is the function', () => {
+  test('a function name resolves to its newest task', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2' } });
     assert.equal(stateStore.taskNamed('sort')?.id, 'task-2');
     assert.equal(stateStore.task('task-1')?.id, 'task-1');
   });
 
-  test('one that is deleted leaves its name to the newest that is left, whatever was uploaded first', () => {
+  test('after a deletion, the name resolves to the newest remaining task', () => {
     const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
@@ -52,7 +52,7 @@ describe('tasks', () => {
     assert.equal(stateStore.taskNamed('sort')?.id, 'task-1');
   });
 
-  test('versions keep their numbers when others are deleted, also in an image', () => {
+  test('versions keep their numbers when others are deleted, also in a snapshot', () => {
     const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
@@ -72,10 +72,10 @@ describe('tasks', () => {
     for (const none of ['sort@0', 'sort@03', 'sort@', '@3', 'nope@1'])
       assert.equal(stateStore.taskNamed(none), undefined, none);
     apply({ type: 'task-create', task: { ...TASK, id: 'by-name', name: 'sort@3' } });
-    assert.equal(stateStore.taskNamed('sort@3')?.id, 'by-name', 'one that an older build let be called so');
+    assert.equal(stateStore.taskNamed('sort@3')?.id, 'by-name', 'a name that an older release allowed');
   });
 
-  test('one that has runs to carry out stays; those that are over stay listed without it', () => {
+  test('a task with unfinished runs cannot be deleted, and its finished runs outlive it', () => {
     const { stateStore, apply } = stateWithTask();
     const remove = { type: 'task-delete', taskId: TASK.id } as const;
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
@@ -90,7 +90,7 @@ describe('tasks', () => {
     assert.deepEqual(late, { ok: false, code: 'NOT_FOUND' });
   });
 
-  test('what was measured of one goes with it, and its secrets', () => {
+  test('deleting a task deletes its profiles, run times and secrets', () => {
     const { stateStore, apply } = stateWithTask();
     const other = { ...TASK, id: 'task-2' };
     apply({ type: 'task-create', task: other });
@@ -121,8 +121,8 @@ describe('tasks', () => {
   });
 });
 
-describe('the life of a run', () => {
-  test('queued, assigned, running, succeeded', () => {
+describe('the run lifecycle', () => {
+  test('a run passes through queued, assigned, running and succeeded', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     assert.equal(stateStore.run('r')?.state, 'queued');
@@ -135,7 +135,7 @@ describe('the life of a run', () => {
     assert.equal(stateStore.activeRuns().length, 0);
   });
 
-  test('a result with a stale attempt or term is refused, and so is a second one', () => {
+  test('a result with a stale attempt or term is refused, and so is a second result', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'r', attempt: 1, reason: 'node gone', atMs: 1_500 });
@@ -155,7 +155,7 @@ describe('the life of a run', () => {
     assert.deepEqual(apply(ahead), { ok: false, code: 'STALE' });
   });
 
-  test(`lost after ${MAX_ATTEMPTS} attempts`, () => {
+  test(`a run is lost after ${MAX_ATTEMPTS} attempts`, () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
@@ -167,7 +167,7 @@ describe('the life of a run', () => {
     assert.match(stateStore.run('r')?.error ?? '', /node gone/);
   });
 
-  test('attempts that a polite stop ended are not used up, but for a node that says so for ever', () => {
+  test('attempts that end in a graceful shutdown do not count, up to a limit', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const fail = (attempt: number, excused: boolean): string | undefined => {
@@ -190,7 +190,7 @@ describe('the life of a run', () => {
     assert.equal(stateStore.run('s')?.state, 'lost');
   });
 
-  test('a benchmark is not carried on elsewhere', () => {
+  test('a benchmark run is not retried on another node', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('b', { purpose: 'benchmark' }), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'b', attempt: 1, reason: 'node gone', atMs: 1 });
@@ -214,7 +214,7 @@ describe('the life of a run', () => {
     assert.equal(stateStore.runWithKey('k')?.spec.id, 'r');
   });
 
-  test('of the runs that are over the oldest are dropped, with their keys; never one that is not over', () => {
+  test('the oldest finished runs are evicted with their keys, and unfinished runs never are', () => {
     const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
     for (const id of ['a', 'b', 'c', 'd']) {
       apply({
@@ -232,7 +232,7 @@ describe('the life of a run', () => {
   });
 });
 
-test('parameters are kept as long as the run may be carried out; then their size and hash', () => {
+test('a run keeps its parameters until it finishes, and then only their size and hash', () => {
   const { stateStore, apply } = stateWithTask();
   const parameters = '{"word":"ä"}';
   apply({ type: 'run-create', spec: spec('r', { parameters }), assignment: assignment() });
@@ -250,7 +250,7 @@ test('parameters are kept as long as the run may be carried out; then their size
   );
 });
 
-test('runs that are over are bounded by their outputs too, but for the last', () => {
+test('finished runs are also evicted by output size, except for the latest', () => {
   const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const end = (id: string, bytes: number): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
@@ -280,10 +280,10 @@ test('runs that are over are bounded by their outputs too, but for the last', ()
   apply({ type: 'task-create', task: TASK });
   end('f', 90);
   end('g', 10);
-  assert.deepEqual(kept(), ['f', 'g'], 'what is gone no longer counts');
+  assert.deepEqual(kept(), ['f', 'g'], 'a reset clears the byte count');
 });
 
-test('what cancelled runs had printed counts for that bound, too', () => {
+test('the output of cancelled runs counts towards the size limit', () => {
   const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const stdout = {
     kind: 'inline',
@@ -302,7 +302,7 @@ test('what cancelled runs had printed counts for that bound, too', () => {
   assert.deepEqual([stateStore.run('a'), stateStore.run('b')?.result?.stdout], [undefined, stdout]);
 });
 
-test('bytes that are no command change nothing', () => {
+test('a malformed log entry changes nothing', () => {
   const stateStore = new StateStore();
   const before = stateStore.fingerprint();
   for (const text of ['', '{', 'null', '{"type":"nope"}', '{"type":"constructor"}', '\u0000']) {
@@ -312,7 +312,7 @@ test('bytes that are no command change nothing', () => {
 });
 
 describe('models', () => {
-  test('a better one becomes the current version, if it was trained from the current one', () => {
+  test('a new model becomes current only if it was trained from the current version', () => {
     const { stateStore, apply } = stateWithTask();
     assert.equal(stateStore.models.current, 0);
     const put = (changes: Parameters<typeof candidate>[0] = {}) =>
@@ -338,7 +338,7 @@ describe('models', () => {
     assert.equal(stateStore.versions().models, 5);
   });
 
-  test('the last are kept, and what was dropped is remembered with its scores', () => {
+  test('the latest model versions are retained, and dropped candidates are recorded with their scores', () => {
     const { stateStore, apply } = stateWithTask();
     for (let base = 0; base < 20; base += 1) apply({ type: 'model-put', model: candidate({ base }) });
     const kept = stateStore.models.versions.map(({ version }) => version);
@@ -352,7 +352,7 @@ describe('models', () => {
     assert.equal(stateStore.models.current, 20);
   });
 
-  test('they are part of the fingerprint, and of what a reset forgets', () => {
+  test('models are part of the fingerprint, and a reset clears them', () => {
     const { stateStore, apply } = stateWithTask();
     const before = stateStore.fingerprint();
     apply({ type: 'model-put', model: candidate() });
@@ -394,7 +394,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   small.map((version): Command => ({ type: 'model-select', version: version - 1 })),
 );
 
-test('whatever the commands: a result is recorded at most once and never replaced', () => {
+test("under any commands, a run's result is recorded at most once and never replaced", () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), (commands) => {
       const { stateStore, apply } = stateWithTask();
@@ -411,7 +411,7 @@ test('whatever the commands: a result is recorded at most once and never replace
   );
 });
 
-test('the same log gives the same tables', () => {
+test('the same log gives the same state', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 40 }), (commands) => {
       const [left, right] = [new StateStore(), new StateStore()];

@@ -24,7 +24,7 @@ function ran(
   apply({ ...finish(id), atMs: fromMs + forMs });
 }
 
-test('what runs had is counted for their tenant and all that it is a part of, by the day on which they end', () => {
+test("a run's usage is charged to its tenant and the tenant's parents, on the day that it ends", () => {
   const { stateStore, apply } = stateWithTask();
   ran(apply, 'before', 'a', 0, 1000);
   assert.equal(stateStore.tenants.account('a'), undefined, 'nothing is counted while there are no tenants');
@@ -43,7 +43,7 @@ test('what runs had is counted for their tenant and all that it is a part of, by
   assert.equal(stateStore.tenants.account('a.b')?.wayMs, 2000);
 });
 
-test('tables without tenants are the same as those of versions that know none; an image has all of them', () => {
+test('tenants change the fingerprint, and a snapshot restores them with their accounts', () => {
   const [one, other] = [stateWithTask(), stateWithTask()];
   const before = one.stateStore.fingerprint();
   one.apply(put('a'));
@@ -63,7 +63,7 @@ test('tables without tenants are the same as those of versions that know none; a
   assert.deepEqual(copy.tenants.account('a'), one.stateStore.tenants.account('a'));
 });
 
-test('a tenant stays while it has parts, tasks or runs', () => {
+test('a tenant with sub-tenants, tasks or runs cannot be deleted', () => {
   const { stateStore, apply } = stateWithTask();
   for (const name of ['a', 'a.b', 'ab']) apply(put(name));
   const remove = (name: string) => apply({ type: 'tenant-delete', name });
@@ -84,7 +84,7 @@ test('a tenant stays while it has parts, tasks or runs', () => {
   );
 });
 
-test('functions of the same name are apart by tenant', () => {
+test('tenants can have functions with the same name', () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a' } });
   assert.deepEqual(
@@ -95,7 +95,7 @@ test('functions of the same name are apart by tenant', () => {
   assert.equal(stateStore.taskNamed(TASK.name, 'a'), undefined);
 });
 
-test('a run that waits can run out of time; one that has its place, or is over, can not', () => {
+test('a queued run can expire, but a placed or finished run cannot', () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'run-create', spec: spec('waits'), assignment: null });
   apply({ type: 'run-create', spec: spec('placed'), assignment: assignment() });

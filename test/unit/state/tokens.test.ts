@@ -19,7 +19,7 @@ const put = (
   replaces: string | null = null,
 ) => ({ type: 'join-token-put', token: joinTokenOf(secret, changes), replaces }) as const;
 
-test('a join token lets in as many nodes as it says, until it ends', () => {
+test('a join token admits nodes until its uses or its lifetime run out', () => {
   const { stateStore, apply } = stateWithTask();
   assert.deepEqual(apply(admit(A, 5)), { ok: false, code: 'UNKNOWN_TOKEN' });
   apply(put({ uses: 2, expiresAtMs: 100 }));
@@ -34,7 +34,7 @@ test('a join token lets in as many nodes as it says, until it ends', () => {
   assert.equal(stateStore.tokens.join(ID)?.used, 2);
 });
 
-test('a removed member comes back neither by its token nor by one that was made before', () => {
+test('a removed member cannot rejoin with its own token or any older one', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 9 }, 'another token of before'));
@@ -49,7 +49,7 @@ test('a removed member comes back neither by its token nor by one that was made 
   assert.equal(stateStore.tokens.removedAt(A), null);
 });
 
-test('a rotation makes the new token and ends the old in one step', () => {
+test('a rotation creates the new token and revokes the old one atomically', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 7 }, 'the next token of all', ID));
@@ -58,7 +58,7 @@ test('a rotation makes the new token and ends the old in one step', () => {
   assert.deepEqual(apply(admit(A, 8, tokenId('the next token of all'))), { ok: true });
 });
 
-test('a token can be made once, and revoked by its id whatever it is for', () => {
+test('a token id can be created only once, and revoking keeps the first revocation time', () => {
   const { stateStore, apply } = stateWithTask();
   const token = apiTokenOf('a token for the API');
   assert.deepEqual(apply({ type: 'api-token-put', token, replaces: null }), { ok: true });
@@ -69,7 +69,7 @@ test('a token can be made once, and revoked by its id whatever it is for', () =>
   assert.deepEqual(apply({ type: 'token-revoke', id: ID, atMs: 4 }), { ok: false, code: 'NOT_FOUND' });
 });
 
-test('of tokens that no longer hold the latest thousand are kept, and those that hold stay', () => {
+test('beyond a thousand tokens the oldest invalid ones are deleted, and valid ones stay', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   for (let at = 0; at < 1_100; at += 1)
@@ -89,7 +89,7 @@ test('the audit trail keeps the latest entries', () => {
   assert.equal(stateStore.audit()[0]?.atMs, KEPT_AUDIT_ENTRIES + 5);
 });
 
-test('members of a log of format 1 may vote and came in by no token', () => {
+test('members from a format 1 log may vote and have no join token', () => {
   const { stateStore } = stateWithTask();
   const format1 = (command: unknown): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
   const member = { id: A, name: 'alpha', addresses: ['/ip4/10.0.0.1/tcp/8300'], joinedAtMs: 3 };

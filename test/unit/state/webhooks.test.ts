@@ -20,7 +20,7 @@ function setUp() {
   return { stateStore, apply, before, put, start, pending };
 }
 
-test('whoever wants to know of a function is due each of its runs, however they end', () => {
+test('a webhook gets an event for each run of its function, however the run ends', () => {
   const { apply, put, start, pending } = setUp();
   start('a');
   apply(finish('a'));
@@ -35,7 +35,7 @@ test('whoever wants to know of a function is due each of its runs, however they 
   assert.deepEqual(pending(), { all: 'bc', sort: 'bc', other: '' });
 });
 
-test('what is settled is so once, and the last word is kept', () => {
+test('an event is settled only once, and the last delivery and failure are recorded', () => {
   const { apply, put, start, pending, stateStore } = setUp();
   put('all');
   for (const id of 'ab') {
@@ -55,7 +55,7 @@ test('what is settled is so once, and the last word is kept', () => {
   );
 });
 
-test('a name is taken once; without webhooks the tables are those of a node that knows none', () => {
+test('webhook names are unique, and a state without webhooks keeps its old fingerprint', () => {
   const { apply, put, before, stateStore } = setUp();
   assert.deepEqual(put('all'), { ok: true });
   assert.deepEqual(put('all'), { ok: false, code: 'EXISTS' });
@@ -66,7 +66,7 @@ test('a name is taken once; without webhooks the tables are those of a node that
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');
 });
 
-test('secrets under another key than the current one are refused', () => {
+test('webhook secrets are refused unless they are sealed under the current key', () => {
   const { apply } = setUp();
   const keyId = keyIdOf(new Uint8Array(32));
   const secrets = [{ name: 'SIGNING', size: 1, sealed: { keyId, box: 'AAAA' } }];

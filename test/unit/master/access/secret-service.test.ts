@@ -110,7 +110,7 @@ async function setUp() {
 }
 
 describe('the first secret', () => {
-  test('makes a key that a majority has on disk before it is used; who may not lead gets none', async () => {
+  test('the first secret creates a key that a majority stores before use, and workers never receive it', async () => {
     await using cluster = await setUp();
     const { vault, upload, holders, stateStore, opened, until, keeper } = cluster;
     assert.deepEqual(await vault.seal(OWNER, []), succeed([]));
@@ -119,15 +119,18 @@ describe('the first secret', () => {
     assert.ok(holders().length >= 2, holders());
     assert.deepEqual(opened(), succeed([SECRET]));
     for (const name of NAMES) keeper(name).start();
-    await until('all that may lead have it', () => holders() === 'abcd');
-    assert.ok(!cluster.asked.some((call) => call.includes(cluster.ids.w)), 'nobody is asked by, or tells, w');
+    await until('every possible master has the key', () => holders() === 'abcd');
+    assert.ok(
+      !cluster.asked.some((call) => call.includes(cluster.ids.w)),
+      'the worker takes part in no key exchange',
+    );
     assert.equal(keeper('d').give(cluster.ids.w, cluster.current()).type, 'refused');
     assert.equal(keeper('d').give(peerId('stranger'), cluster.current()).type, 'refused');
     assert.equal(keeper('d').give(cluster.ids.b, cluster.current()).type, 'cluster-key');
     assert.equal((await keeper('w').keep(new Uint8Array(32))).type, 'refused');
   });
 
-  test('is refused without a majority, and the same key is tried again', async () => {
+  test('sealing fails without a majority, and the retry reuses the same key', async () => {
     await using cluster = await setUp();
     const { vault, down, ids, stateStore, ring } = cluster;
     down.add(ids.b).add(ids.c);
@@ -143,7 +146,7 @@ describe('the first secret', () => {
 });
 
 describe('a member without the key', () => {
-  test('asks the others until one gives it; as master it says so, and what comes next has a new key', async () => {
+  test('a member without the key reports NO_KEY, and fetches the key once another member responds', async () => {
     await using cluster = await setUp();
     const { upload, opened, ids, down, ring, keeper, masterOf, until, current } = cluster;
     down.add(ids.c);
@@ -158,14 +161,14 @@ describe('a member without the key', () => {
     );
     for (const id of [ids.a, ids.b, ids.d]) down.add(id);
     keeper('c').start();
-    await until('it tells its operator', () => /lacks the key/.test(keeper('c').trouble ?? ''));
+    await until('a health warning', () => /lacks the key/.test(keeper('c').trouble ?? ''));
     down.clear();
-    await until('it has it', () => ring('c').key(current()) !== null);
+    await until('the key has arrived', () => ring('c').key(current()) !== null);
     assert.deepEqual(opened(late), succeed([SECRET]));
-    await until('no trouble', () => keeper('c').trouble === null);
+    await until('the health warning has cleared', () => keeper('c').trouble === null);
   });
 
-  test('that leads seals under a new one, and the old secrets when it has the old one', async () => {
+  test('a master without the key creates a new one, and reseals old secrets once it has the old key', async () => {
     await using cluster = await setUp();
     const { upload, ids, down, ring, keeper, masterOf, until, current, opened, apply, stateStore } = cluster;
     down.add(ids.c);
@@ -176,7 +179,7 @@ describe('a member without the key', () => {
     apply({ type: 'run-create', spec: spec('r', { secrets: sealed.value }), assignment: null });
     late.start();
     keeper('c').start();
-    await until('it is sealed anew', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
+    await until('it is resealed', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
     assert.deepEqual(opened(late), succeed([SECRET]));
     await until('the old key is forgotten', () => ring('c').ids().length === 1);
     late.stop();
@@ -184,7 +187,7 @@ describe('a member without the key', () => {
 });
 
 describe('when a member is removed', () => {
-  test('a new key is made that it has not, tasks are sealed anew, and the old key is forgotten', async () => {
+  test('removing a member rotates the key, reseals task secrets and deletes the old key', async () => {
     await using cluster = await setUp();
     const { upload, apply, vault, ids, stateStore, ring, keeper, until, current, opened, holders } = cluster;
     await upload();
@@ -197,25 +200,25 @@ describe('when a member is removed', () => {
     vault.start();
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
     await until('a new key', () => current() !== before && stateStore.clusterKey.isFresh);
-    await until('sealed anew', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
+    await until('resealed', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
     await until('all others have it', () => holders() === 'abc');
     assert.deepEqual(opened(), succeed([SECRET]));
     assert.equal(ring('d').key(current()), null);
     assert.equal(keeper('a').give(ids.d, current()).type, 'refused');
-    assert.notEqual(ring('b').key(before), null, 'a run that goes on is sealed under it');
+    assert.notEqual(ring('b').key(before), null, 'an unfinished run still needs the old key');
     assert.deepEqual(vault.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });
     await until('all have forgotten the old key', () => holders(before) === 'd');
     keeper('d').forget();
-    await until('so does who was removed', () => ring('d').ids().length === 0);
-    const token = joinTokenOf('for who was removed', { createdAtMs: 2 });
+    await until('the removed member has deleted its keys', () => ring('d').ids().length === 0);
+    const token = joinTokenOf('for the removed member', { createdAtMs: 2 });
     apply({ type: 'join-token-put', token, replaces: null });
     apply({ type: 'member-admit', member: memberOf(ids.d), tokenId: token.id, atMs: 3 });
-    await until('let in again it gets the key of now', () => ring('d').key(current()) !== null);
+    await until('the readmitted member has the current key', () => ring('d').key(current()) !== null);
     vault.stop();
   });
 
-  test('webhooks are sealed anew, too, and until then keep their old key', async () => {
+  test('webhook secrets are resealed after a rotation, and the old key is retained until then', async () => {
     await using cluster = await setUp();
     const { apply, vault, ids, stateStore, keeper, until, current, holders } = cluster;
     const owner = `webhook ${webhookOf('ci').id}` as const;
@@ -235,7 +238,7 @@ describe('when a member is removed', () => {
     vault.stop();
   });
 
-  test('that voted, and is listened to for a moment longer, it is not given the new key', async () => {
+  test('a removed voter that is still in the Raft configuration does not receive the new key', async () => {
     await using cluster = await setUp();
     const { upload, apply, vault, ids, asked, ring, current } = cluster;
     await upload();
@@ -246,7 +249,7 @@ describe('when a member is removed', () => {
     assert.equal(ring('b').key(current()), null);
   });
 
-  test('while a new key is made, another one is: the first was pushed to who was removed', async () => {
+  test('a removal during key creation discards the pending key, which the removed member may have', async () => {
     await using cluster = await setUp();
     const { vault, down, ids, apply, ring, stateStore, current } = cluster;
     down.add(ids.b).add(ids.c);
@@ -260,7 +263,7 @@ describe('when a member is removed', () => {
   });
 });
 
-test('a secret that was moved to another task is told by its name, and not opened', async () => {
+test('a secret that was copied to another task fails to open, and the error names it', async () => {
   await using cluster = await setUp();
   const { upload, vault, stateStore } = cluster;
   await upload();

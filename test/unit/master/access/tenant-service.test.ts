@@ -23,7 +23,7 @@ function setUp() {
 }
 const LIKE = { weight: 2, limits: NO_LIMITS };
 
-test('tenants are listed with what they have, the default one also where nobody made it', async () => {
+test('tenants are listed with their usage, including the implicit default tenant', async () => {
   const { service, apply } = setUp();
   assert.ok((await service.put('acme', LIKE)).ok);
   assert.ok((await service.put('acme.web', LIKE)).ok);
@@ -38,12 +38,12 @@ test('tenants are listed with what they have, the default one also where nobody 
   );
 });
 
-test('a part needs its whole', async () => {
+test('a sub-tenant needs an existing parent', async () => {
   const orphan = await setUp().service.put('acme.web', LIKE);
   assert.ok(!orphan.ok && /parent tenant acme of acme.web/.test(orphan.error.message));
 });
 
-test('a change keeps when it was made; one that is in use is not deleted', async () => {
+test("an update keeps a tenant's creation time, and a tenant in use cannot be deleted", async () => {
   const { service, stateStore, apply } = setUp();
   await service.put('acme', LIKE);
   const made = stateStore.tenants.get('acme')?.createdAtMs;

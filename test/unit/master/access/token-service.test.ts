@@ -32,7 +32,7 @@ function granted<T>(answer: Answer<T>): T {
 const API = { kind: 'api', name: 'ci', scope: 'operate', ttlMs: 1000 } as const;
 const JOIN = { kind: 'join', name: 'rack', role: 'worker', uses: 3, ttlMs: null } as const;
 
-test('the cluster keeps what its bearer is known by, and not the token', async () => {
+test('the cluster stores a verifier for each token, and never the token itself', async () => {
   const { service, stateStore } = setUp();
   const api = granted(await service.create(API, 'root'));
   const join = granted(await service.create(JOIN, 'root'));
@@ -44,7 +44,7 @@ test('the cluster keeps what its bearer is known by, and not the token', async (
   for (const { text } of [api, join]) assert.ok(!kept.includes(text.slice(4)));
 });
 
-test('a rotated token has the properties of the old one and a whole life before it; the old one is over', async () => {
+test('rotation revokes a token and issues one with the same rights and a full lifetime', async () => {
   const { service, stateStore, clock } = setUp();
   for (const request of [API, JOIN]) {
     const old = granted(await service.create(request, 'root'));
@@ -58,7 +58,7 @@ test('a rotated token has the properties of the old one and a whole life before 
     const table =
       request.kind === 'api' ? stateStore.tokens.api(old.token.id) : stateStore.tokens.join(old.token.id);
     assert.equal(table?.revokedAtMs, createdAtMs);
-    assert.equal((await service.rotate(old.token.id, 'root')).ok, false, 'what was revoked has no successor');
+    assert.equal((await service.rotate(old.token.id, 'root')).ok, false, 'a revoked token cannot be rotated');
   }
   assert.deepEqual(
     service.list().map(({ state }) => state),
@@ -66,7 +66,7 @@ test('a rotated token has the properties of the old one and a whole life before 
   );
 });
 
-test('a revoked token is told as such, also twice; one that is unknown is not found', async () => {
+test('revoking a token is idempotent, and an unknown token is not found', async () => {
   const { service } = setUp();
   const { token } = granted(await service.create(API, 'root'));
   for (let time = 0; time < 2; time++) assert.equal(granted(await service.revoke(token.id)).state, 'revoked');
@@ -77,7 +77,7 @@ test('a revoked token is told as such, also twice; one that is unknown is not fo
     assert.equal(!answer.ok && answer.error.code, 'NOT_FOUND');
 });
 
-test('a token that was not committed is not told', async () => {
+test('token changes that cannot be committed fail, and return no token', async () => {
   const { service, stop } = setUp();
   const { token } = granted(await service.create(API, 'root'));
   stop();
@@ -90,7 +90,7 @@ test('a token that was not committed is not told', async () => {
   assert.equal(service.list().length, 1);
 });
 
-test('tokens that hold are bounded; those that are over make room', async () => {
+test('active tokens are limited per kind, and expired ones do not count', async () => {
   const { service, clock } = setUp();
   for (let made = 0; made < 1_000; made++) granted(await service.create(API, 'root'));
   const refused = await service.create(API, 'root');

@@ -60,14 +60,14 @@ test('the level rises only when every member has recently advertised it', async 
   assert.equal(proposed.length, 0, 'c is at level 1');
   hear('c', 3);
   await pass(1_000);
-  assert.equal(proposed.length, 0, 'b is silent');
+  assert.equal(proposed.length, 0, 'b is unresponsive');
   hear('b', 2);
   await pass(1_000);
   await pass(1_000);
   assert.deepEqual([stateStore.featureLevel, proposed.length], [2, 1]);
 });
 
-test('a raise is stale if it overlooks a member or would lower the level', () => {
+test('raising the feature level is stale if it overlooks a member or would lower the level', () => {
   const { stateStore, raise } = setUp('a', 'b');
   const before = stateStore.fingerprint();
   assert.deepEqual(raise(2, ['a']), { ok: false, code: 'STALE' });
@@ -119,7 +119,7 @@ test('the guard records the level, isolates outdated peers and stops an outdated
   assert.match(String(errors[0]), /upgrade fsched/);
 });
 
-test('only a cluster that begins at level 4 records that, also in its snapshots', () => {
+test('only a cluster that is founded at level 4 records its founding level, also in snapshots', () => {
   const raised = (stateStore: StateStore, ...levels: number[]): StateStore => {
     for (const level of levels) stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
     return stateStore;

@@ -55,14 +55,14 @@ function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   return { stateStore, apply, admission, ask, clock, propose };
 }
 
-test('a member changes its own name and addresses, and the founder puts itself into the table', async () => {
+test('a member can change its own name and addresses, and the founder can add itself', async () => {
   const { ask, stateStore } = setUp();
   assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
   assert.equal(stateStore.member(FRIEND)?.name, 'new');
   assert.equal(await ask(MASTER, { type: 'admit', member: row(MASTER) }), 'ok');
 });
 
-test('no member changes the row of another, or admits anybody by its word', async () => {
+test('a member can neither change the row of another nor admit a node without a token proof', async () => {
   const { ask, stateStore } = setUp();
   const before = stateStore.fingerprint();
   for (const id of [FRIEND, MASTER, STRANGER]) {
@@ -76,7 +76,7 @@ test('no member changes the row of another, or admits anybody by its word', asyn
   assert.equal(stateStore.fingerprint(), before);
 });
 
-test('who is no member any more does not come back by announcing itself', async () => {
+test('a removed member cannot rejoin by announcing itself', async () => {
   const { ask, apply, stateStore } = setUp();
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER) }), 'NOT_YOURSELF');
   // An address update may still be in flight when the member is removed.
@@ -86,11 +86,11 @@ test('who is no member any more does not come back by announcing itself', async 
   assert.equal(stateStore.member(FRIEND), undefined);
 });
 
-test('a joiner is admitted by the proof that it showed to who brings it, and by no other', async () => {
+test('a join proof is valid only for its own node, addresses and relaying member', async () => {
   const { ask, stateStore } = setUp();
   const request = joined(FRIEND, row(STRANGER));
-  assert.equal(await ask(LIAR, request), 'NOT_PROVED', 'a proof that was shown to another');
-  assert.equal(await ask(FRIEND, { ...request, member: row(MASTER) }), 'NOT_PROVED', 'of another node');
+  assert.equal(await ask(LIAR, request), 'NOT_PROVED', 'the proof was made for another relaying member');
+  assert.equal(await ask(FRIEND, { ...request, member: row(MASTER) }), 'NOT_PROVED', 'for another node');
   const moved = row(STRANGER, { addresses: ['/ip4/192.0.2.66/tcp/1'] });
   assert.equal(await ask(FRIEND, { ...request, member: moved }), 'NOT_PROVED', 'for another address');
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), 'another join token')), 'NOT_PROVED');
@@ -101,7 +101,7 @@ test('a joiner is admitted by the proof that it showed to who brings it, and by 
   );
 });
 
-test('of two that come at two members with one use left, one is let in', async () => {
+test('when two nodes race for the last use of a token, only one is admitted', async () => {
   const { ask, stateStore } = setUp({ uses: 1 });
   const other = peerId('other');
   const answers = await Promise.all([
@@ -112,19 +112,19 @@ test('of two that come at two members with one use left, one is let in', async (
   assert.equal(stateStore.members().length, 3);
 });
 
-test('who was let in and never heard of it is let in again by the same token, which counts once', async () => {
+test('a repeated join succeeds without using the token again', async () => {
   const { ask, stateStore, clock } = setUp({ uses: 1, role: 'worker', expiresAtMs: NOW_MS + 100 });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
   const first = stateStore.member(STRANGER);
   clock.advance(200);
   assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER, { name: 'again' }))), 'ok');
-  assert.deepEqual(stateStore.member(STRANGER), first, 'what is new of it it announces itself');
+  assert.deepEqual(stateStore.member(STRANGER), first, 'a repeated join does not update the row');
   assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'again' }) }), 'ok');
   assert.deepEqual(stateStore.member(STRANGER), { ...first, name: 'again' });
   assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.used, 1);
 });
 
-test('a member can not take back the row of another by bringing its proof of before again', async () => {
+test("replaying a join proof does not roll back a member's row", async () => {
   const { ask, apply, stateStore, admission } = setUp();
   const proved = joined(LIAR, row(STRANGER, { apiToken: '1'.repeat(64) }));
   assert.equal(await ask(LIAR, proved), 'ok');
@@ -139,11 +139,11 @@ test('a member can not take back the row of another by bringing its proof of bef
     tokenId: tokenId(TOKEN),
     atMs: 9,
   } as const;
-  assert.deepEqual(apply(late), { ok: true }, 'one that was on its way to the log');
+  assert.deepEqual(apply(late), { ok: true }, 'an admission that was already proposed');
   assert.equal(stateStore.fingerprint(), before);
 });
 
-test('a member changes its row a few times, and then once in half a minute: every log keeps each change', async () => {
+test("changes to a member's row are limited to a burst of four, then one per 30 s", async () => {
   const { ask, clock, stateStore } = setUp();
   let changes = 0;
   const change = async (): Promise<string> => {
@@ -168,7 +168,7 @@ test('a member changes its row a few times, and then once in half a minute: ever
   assert.deepEqual([await change(), await change()], ['ok', 'TOO_OFTEN']);
 });
 
-test('a node tells a few addresses of itself, none longer than the name of a host makes it', () => {
+test("the number and length of a member's addresses are limited", () => {
   const isTold = (addresses: readonly string[]): boolean => isValid(NewMember, row(FRIEND, { addresses }));
   const long = `/dns4/${'a'.repeat(253)}/tcp/65535`;
   assert.ok(isTold(Array.from({ length: 16 }, () => long)));
@@ -176,7 +176,7 @@ test('a node tells a few addresses of itself, none longer than the name of a hos
   assert.ok(!isTold([`/dns4/${'a'.repeat(500)}/tcp/65535`]));
 });
 
-test('admissions that are under way together fill the cluster, and no more', async () => {
+test('concurrent admissions never exceed the member limit', async () => {
   const { stateStore, apply, clock, ask } = setUp();
   for (let at = stateStore.members().length; at < MAX_MEMBERS - 1; at++)
     apply({ type: 'member-put', member: memberOf(peerId(`member${at}e`)) });
@@ -189,7 +189,7 @@ test('admissions that are under way together fill the cluster, and no more', asy
   const late = ['one', 'two', 'three'].map((name) =>
     admission.answer(FRIEND, joined(FRIEND, row(peerId(name)))),
   );
-  assert.equal(begun.length, 3, 'all have found room');
+  assert.equal(begun.length, 3, 'all passed the check before the commit');
   for (const go of begun) go();
   assert.deepEqual((await Promise.all(late)).map(({ type }) => type).sort(), ['ok', 'refused', 'refused']);
   assert.equal(stateStore.members().length, MAX_MEMBERS);
@@ -206,7 +206,7 @@ for (const [code, token] of [
   ['REVOKED', { revokedAtMs: 2 }],
   ['USED_UP', { uses: 1, used: 1 }],
 ] as const) {
-  test(`a token that is ${code} when it comes to the log lets nobody in, whoever let it pass`, async () => {
+  test(`a token that is ${code} when its entry is applied admits no node`, async () => {
     const { admission } = setUp(token);
     const answer = await admission.answer(FRIEND, joined(FRIEND, row(STRANGER)));
     assert.ok(answer.type === 'refused' && answer.code === code, JSON.stringify(answer));
@@ -214,14 +214,14 @@ for (const [code, token] of [
   });
 }
 
-test('a removed member is let in neither by its proof of before nor by a token of before', async () => {
+test('a removed member cannot rejoin with an old proof or an old token', async () => {
   const { ask, apply } = setUp();
   const old = joined(FRIEND, row(STRANGER));
   assert.equal(await ask(FRIEND, old), 'ok');
   const spare = 'a token of the same day';
   apply({ type: 'join-token-put', token: joinTokenOf(spare), replaces: null });
   apply({ type: 'member-remove', id: STRANGER, atMs: 5 });
-  assert.equal(await ask(FRIEND, old), 'REVOKED', 'a member that kept the proof brings it again');
+  assert.equal(await ask(FRIEND, old), 'REVOKED', 'a replayed proof');
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), spare)), 'REMOVED');
   assert.equal(await ask(FRIEND, joined(FRIEND, row(peerId('new')))), 'REVOKED', 'under another peer id');
   // Log order decides which token is newer, regardless of the masters' clocks.
@@ -230,7 +230,7 @@ test('a removed member is let in neither by its proof of before nor by a token o
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), next)), 'ok');
 });
 
-test('a rotation while a node joins: the old token lets it in no more, the new one does at once', async () => {
+test('a rotation during a join invalidates the old token, and the new one works at once', async () => {
   const { ask, apply } = setUp();
   const [begun, next] = [joined(FRIEND, row(STRANGER)), 'the next join token'];
   apply({ type: 'join-token-put', token: joinTokenOf(next), replaces: tokenId(TOKEN) });
@@ -238,7 +238,7 @@ test('a rotation while a node joins: the old token lets it in no more, the new o
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), next)), 'ok');
 });
 
-test('a token for workers makes members that never vote, however they come', async () => {
+test('a worker token creates non-voting members, by join or by invitation', async () => {
   const { ask, admission, stateStore } = setUp({ role: 'worker' });
   assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
   const invited = peerId('invited');
@@ -249,14 +249,14 @@ test('a token for workers makes members that never vote, however they come', asy
   assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });
 
-test('who was called in by a dead token is refused with what to do', async () => {
+test('an invitation with a revoked token is refused with a remedy', async () => {
   const { admission } = setUp({ revokedAtMs: 3 });
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER));
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   assert.match(answer.error.message, /revoked.*token create --join/);
 });
 
-test('addresses are multiaddrs of TCP', async () => {
+test('member addresses must be TCP multiaddrs', async () => {
   const { ask } = setUp();
   const judged = (addresses: readonly string[]) =>
     ask(FRIEND, { type: 'admit', member: row(FRIEND, { addresses }) });
@@ -284,14 +284,14 @@ test('addresses are multiaddrs of TCP', async () => {
   }
 });
 
-test('who was called in is refused with an address that leads nowhere', async () => {
+test('an invitation with an invalid address is refused', async () => {
   const { admission, stateStore } = setUp();
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
   assert.match(answer.ok ? '' : answer.error.message, /TCP multiaddr/);
   assert.equal(stateStore.member(STRANGER), undefined);
 });
 
-test('a cluster with the most members there may be takes no other one, and news of those it has', async () => {
+test('a full cluster refuses new members but accepts updates of existing ones', async () => {
   const { ask, apply, stateStore } = setUp();
   for (let index = stateStore.members().length; index < MAX_MEMBERS; index += 1)
     apply({ type: 'member-put', member: memberOf(peerId(`n${index}z`)) });
@@ -300,7 +300,7 @@ test('a cluster with the most members there may be takes no other one, and news 
   assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
 });
 
-test('the founding token comes into a log that has none, once, and ends after its time', async () => {
+test('the founding token is committed only to a log without join tokens, with its lifetime', async () => {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const ownToken = { id: tokenId(TOKEN), key: joinKey(TOKEN) };
@@ -321,7 +321,7 @@ test('the founding token comes into a log that has none, once, and ends after it
   assert.equal(stateStore.tokens.join(ownToken.id)?.expiresAtMs, null);
 });
 
-test('the founding token goes with who founded the cluster, and with members of before there were tokens', async () => {
+test('removing the founder, or a member that predates tokens, revokes the founding token', async () => {
   const { apply, ask, stateStore } = setUp();
   assert.equal(stateStore.member(FRIEND)?.joinedBy, null);
   apply({ type: 'member-remove', id: FRIEND, atMs: 9 });

@@ -51,7 +51,7 @@ function setUp() {
   return { clock, statusCache, leaderTransfer, asked, drain, progress, peer };
 }
 
-test('a drained master hands over to a voter that is not drained, and tries ever more seldom', async () => {
+test('a drained master transfers leadership to an undrained voter, and backs off after failures', async () => {
   const { clock, leaderTransfer, asked, drain } = setUp();
   leaderTransfer.start();
   await clock.pass(1_000);
@@ -65,11 +65,11 @@ test('a drained master hands over to a voter that is not drained, and tries ever
   asked.length = 0;
   drain(B);
   await clock.pass(120_000);
-  assert.deepEqual(asked, [], 'somebody has to lead');
+  assert.deepEqual(asked, [], 'no undrained voter is left');
   leaderTransfer.stop();
 });
 
-test('leadership goes to who is asked for, or to who has most of the log and stays', async () => {
+test('leadership goes to the requested voter, or else to the most up-to-date one that is not stopping', async () => {
   const { statusCache, leaderTransfer, asked, progress, peer } = setUp();
   const begin = async (to: string | null): Promise<string> => {
     const answer = leaderTransfer.begin(to);

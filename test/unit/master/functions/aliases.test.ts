@@ -53,7 +53,7 @@ function setUp(level = 4) {
   return { stateStore, apply, create, service, put, remove, loads, clock };
 }
 
-test('a change keeps the fields that it omits, and always makes a new revision', async () => {
+test('an alias change keeps the fields that it omits, and always creates a new revision', async () => {
   const { stateStore, put } = setUp();
   await put({ version: 1, description: 'prod', url: 'public' });
   await put({ canary: { version: 3, weight: 0.1 } });
@@ -71,7 +71,7 @@ test('a change keeps the fields that it omits, and always makes a new revision',
   );
 });
 
-test('of simultaneous changes with one revision only the first succeeds, and unconditional ones all apply', async () => {
+test('of concurrent alias changes with the same revision only one succeeds, while unconditional ones all apply', async () => {
   const { stateStore, put, service } = setUp();
   const race = (ifRevision: string | null) =>
     Promise.all([1, 2].map((version) => put({ version, ifRevision })));

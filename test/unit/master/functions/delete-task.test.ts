@@ -36,7 +36,7 @@ function setUp(runs: number) {
   return { stateStore, apply, start, state, remove };
 }
 
-test('a task that nobody runs is deleted once', async () => {
+test('a task without runs is deleted, and a second deletion is not found', async () => {
   const { remove, stateStore } = setUp(0);
   assert.equal(await remove(false), 0);
   assert.equal(stateStore.task(TASK.id), undefined);
@@ -44,7 +44,7 @@ test('a task that nobody runs is deleted once', async () => {
   assert.deepEqual(await remove(true), { code: 'NOT_FOUND', message });
 });
 
-test('runs that wait keep it, and the refusal says what to do', async () => {
+test("queued runs block a task's deletion, and the error suggests --force", async () => {
   const { remove, stateStore } = setUp(2);
   const message =
     '2 runs of task task-1 are queued or running; wait until they have finished, or cancel them too (force=true, --force)';
@@ -52,7 +52,7 @@ test('runs that wait keep it, and the refusal says what to do', async () => {
   assert.equal(stateStore.activeRuns().length, 2);
 });
 
-test('by force they are cancelled first, some at a time, and those that come meanwhile', async () => {
+test('a forced deletion cancels runs in batches, including runs that arrive meanwhile', async () => {
   const { remove, stateStore, start, state } = setUp(150);
   let late = 0;
   state.onPropose = () => {
@@ -64,7 +64,7 @@ test('by force they are cancelled first, some at a time, and those that come mea
   assert.ok([...stateStore.runs()].every((run) => run.state === 'cancelled'));
 });
 
-test('one that ended by itself meanwhile is no hindrance', async () => {
+test('a run that finishes by itself does not fail a forced deletion', async () => {
   const { remove, apply } = setUp(1);
   const cancel = async () => {
     apply({ type: 'run-assign', runId: 'r0', assignment: assignment() });
@@ -74,7 +74,7 @@ test('one that ended by itself meanwhile is no hindrance', async () => {
   assert.equal(await remove(true, { cancel }), 0);
 });
 
-test('it gives up against somebody who starts runs without end, and where nothing can be committed', async () => {
+test('a forced deletion gives up if runs keep arriving or cancellations cannot be committed', async () => {
   const { remove, start, state, stateStore } = setUp(0);
   let late = 0;
   state.onPropose = () => start(`late${late++}`);

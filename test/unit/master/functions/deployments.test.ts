@@ -28,7 +28,7 @@ test('the previous version stays live during a build and after its failure', asy
   assert.deepEqual(stateStore.tasks(), before);
 });
 
-test('the warnings of a declaration come with every deployment, also without a build', async (t) => {
+test('warnings about a dependency declaration come with every deployment, even without a build', async (t) => {
   const { complete, answers } = setUp(t);
   const files = { 'poetry.lock': '' };
   assert.deepEqual(await complete('numpy', { files }), ['1 installed', 'resolve', 'install']);
@@ -135,7 +135,7 @@ test('profiles carry over when only settings change, by flag or in fsched.json',
   assert.deepEqual(await change('', { files: { 'fsched.json': '{"time_limit_seconds": 9}' } }), carried(2));
 });
 
-test('profiles do not carry over to another program, and the answer says what changed', async (t) => {
+test('profiles do not carry over to a different program, and the response says what changed', async (t) => {
   const cases: [Parameters<ReturnType<typeof setUp>['deploy']>, string[]][] = [
     [['', { files: { 'app.py': 'def handler(event):\n    True\n' } }], ['code']],
     [['', { files: { 'model.bin': '' } }], ['code']],

@@ -22,7 +22,7 @@ function call(changes: Partial<Task>, request: CallRequest, { stateStore } = sta
   return answer.value;
 }
 
-test('the size comes from the named field or file', () => {
+test('the input size comes from the named field or file', () => {
   const size = (sizeFrom: string, parameters: string) =>
     call({ settings: { sizeFrom } }, { parameters, inputs: [input('d/a'), input('d/b')] }).inputSize;
   assert.equal(size('size', '{"size":1e5}'), 100_000);
@@ -116,7 +116,7 @@ test('setting a field leaves the rest of the event unchanged', () => {
   fc.assert(property, { seed: 1 });
 });
 
-test('a benchmark measures half the size only if that changes what the function does', () => {
+test("a benchmark measures half the size only if halving it changes the function's input", () => {
   const request = {
     taskId: TASK.id,
     command: 'python3',

@@ -26,7 +26,7 @@ test('fsched.json is read as editors save it, and the request overrides it', asy
   }
 });
 
-test('a mistake in fsched.json is named', async () => {
+test('an error in fsched.json names its cause', async () => {
   for (const [saved, cause] of [
     ['{"sizeFrom": "a"}', /sizeFrom.*size_from/],
     ['{"time_limit_seconds": "5m"}', /time_limit_seconds/],
@@ -37,7 +37,7 @@ test('a mistake in fsched.json is named', async () => {
     await assert.rejects(inspect({ ...APP, 'fsched.json': saved }), cause);
 });
 
-test('code that would succeed without being called is refused', async () => {
+test('a deployment whose handler would never be called is refused', async () => {
   await assert.rejects(inspect({ 'app.py': 'def resize(a, b, c):\n    pass\n' }), /--entry/);
   await assert.rejects(inspect(APP, { entry: 'app.py' }), /only defines a handler/);
   await assert.rejects(
@@ -56,7 +56,7 @@ test('binaries, jars and named scripts are plain programs', async () => {
   assert.deepEqual([script.handler, script.declared?.runtime], [null, 'python']);
 });
 
-test('a #! line selects the interpreter, unless dependencies are built for that of the node', async () => {
+test("a #! line selects the interpreter, unless dependencies are built for the node's own interpreter", async () => {
   const read = async (path: string) =>
     Buffer.from(path === 'a.py' ? '#!/venv/bin/python -O\nprint()' : 'six');
   for (const [paths, ...expected] of [

@@ -28,7 +28,7 @@ const nodeWith = (...versions: string[]) =>
   }) as unknown as CapacityNotice;
 
 describe('the versions that a function accepts', () => {
-  test('come from the setting, .python-version and requires-python', async () => {
+  test('accepted interpreter versions come from the setting, .python-version and requires-python', async () => {
     const cases: [Record<string, string | Buffer>, string | undefined, string | null][] = [
       [{}, undefined, null],
       [{}, 'python3.13', '==3.13.*'],
@@ -59,7 +59,7 @@ describe('the versions that a function accepts', () => {
       );
   });
 
-  test('apply to plain programs and to Node', async () => {
+  test('version requirements apply to plain programs and to Node', async () => {
     assert.equal(
       await versionsOf({ 'run.py': 'print(1)', '.python-version': '3.12' }, { entry: 'run.py' }),
       '==3.12.*',
@@ -71,7 +71,7 @@ describe('the versions that a function accepts', () => {
     assert.equal(await versionsOf({ 'a.js': 'exports.handler = 1' }, { runtime: 'nodejs22.x' }), '==22.*');
   });
 
-  test('decide placement by the first interpreter that fits on each node', () => {
+  test('placement uses the first interpreter on each node that meets the requirement', () => {
     const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
     const blob = { sha256: '', size: 0 };
     const fits = (versions: string | null, node: CapacityNotice, builtFor?: string) =>
@@ -106,7 +106,7 @@ describe('the versions that a function accepts', () => {
     );
   });
 
-  test('are refused if no node has one, with the version to install', async () => {
+  test('a requirement that no node meets is refused, and the error names the version to install', async () => {
     const inspected = await inspect({ ...APP, ...project('>=3.13') });
     assert.ok(inspected.ok && inspected.value.runtimeChoice);
     const choice = inspected.value.runtimeChoice;

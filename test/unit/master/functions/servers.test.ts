@@ -58,7 +58,7 @@ test('settings that do not fit a server are refused, unless a flag replaces thos
   assert.equal(await runtimeWith({ serve: 'x', port: 3000 }, { handler: 'app.handler' }), 'python');
 });
 
-test('the default concurrency follows the kind of function through updates, and a chosen one stays', async () => {
+test('the default concurrency follows the kind of function through updates, and an explicit one stays', async () => {
   const after = async (config: FunctionConfig, changes: SettingsPatch) => {
     const { fields, handler } = await inspect({ 'app.py': 'def handler(event): pass' }, config);
     const task = { ...fields, deployment: { handler, dependencies: null } } as Task;

@@ -22,7 +22,7 @@ const NODE = peerId('node-a');
 const KEY = new Uint8Array(32);
 const SECRET = { name: 'A', value: Buffer.from('s') };
 
-test('a task whose processes can not stand ready is refused before anything is kept of it', async () => {
+test('a task that cannot be pre-warmed is refused before anything is committed', async () => {
   const proposed: Command[] = [];
   const service = new TaskService({ maxUploadBytes: 10 }, {
     stateStore: new StateStore(),
@@ -62,7 +62,7 @@ test('a task whose processes can not stand ready is refused before anything is k
   assert.equal(proposed.length, 2);
 });
 
-test('a tenant stores no more than it may, with what its parts have', async () => {
+test("a tenant's storage quota includes its sub-tenants", async () => {
   const { stateStore, apply } = stateWithTask();
   const limits = { ...NO_LIMITS, storedBytes: 100 };
   for (const [name, own] of [
@@ -91,7 +91,7 @@ test('a tenant stores no more than it may, with what its parts have', async () =
   assert.equal(await create('default'), undefined);
 });
 
-test('the same file under the same name is the same task; another version keeps what was measured of its program', async () => {
+test('an identical upload returns the same task, and a new version of the same program keeps its profiles', async () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   let ids = 1;
@@ -136,15 +136,15 @@ test('the same file under the same name is the same task; another version keeps 
   assert.deepEqual(['task-4', 'task-5'].map(measured), [1, 0]);
   const environment = [{ name: 'TZ', value: 'UTC' }];
   for (const _ of [1, 2]) assert.equal(await upload('a', { environment }), 'task-6');
-  assert.equal(measured('task-6'), 0, 'it may do something else');
+  assert.equal(measured('task-6'), 0, 'a variable can change the program');
   for (const id of ['task-7', 'task-8']) assert.equal(await upload('a', { secrets: [SECRET] }), id);
-  assert.equal(await upload('a'), 'task-9', 'without secrets it is another');
+  assert.equal(await upload('a'), 'task-9', 'dropping the secrets creates a version');
   assert.equal(measured('task-9'), 1);
   assert.equal(await upload('a', { name: 'sort@2' }), 'BAD_REQUEST');
   assert.equal(await upload('a', {}, 'sort@2.py'), 'BAD_REQUEST');
 });
 
-test('what is started of an archive says how, and what is none is refused', async () => {
+test('the entry file of an archive selects the command, and an invalid entry is refused', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-upload-'));
   const path = join(folder, 'archive');
   try {
@@ -165,7 +165,7 @@ test('what is started of an archive says how, and what is none is refused', asyn
     };
     assert.deepEqual(await create('app.zip', 'a/main.py'), ['app', 'python3', 'a/main.py']);
     assert.deepEqual(await create('app.zip', 'a/run'), ['app', 'ruby -w', 'a/run']);
-    assert.deepEqual(await create('app.zip', null), ['app', null, undefined], 'it stays the file that it is');
+    assert.deepEqual(await create('app.zip', null), ['app', null, undefined], 'it stays packed');
     assert.match(String(await create('app.zip', 'main.py')), /there is no file main.py in the archive/);
     assert.match(String(await create('app.py', 'main.py')), /"entry" is for archives/);
   } finally {
@@ -173,7 +173,7 @@ test('what is started of an archive says how, and what is none is refused', asyn
   }
 });
 
-test('the limit of a function is set with a version and kept by those that follow', async () => {
+test("a function's concurrency limit is set with one version and inherited by later ones", async () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(NODE) });
   let ids = 1;
@@ -207,14 +207,14 @@ test('the limit of a function is set with a version and kept by those that follo
   };
   const limits = () => stateStore.tasks().map(({ maxRunning }) => maxRunning);
   assert.deepEqual(await upload('b', 3), ['task-2', 3]);
-  assert.deepEqual(await upload('b', 2), ['task-2', 2], 'no other version for it');
+  assert.deepEqual(await upload('b', 2), ['task-2', 2], 'a limit creates no version');
   assert.deepEqual(await upload('c'), ['task-3', 2]);
   assert.deepEqual(limits(), [2, 2, 2]);
   assert.ok((await service.limit('task-1', null)).ok);
   assert.deepEqual(limits(), [undefined, undefined, undefined]);
   assert.deepEqual(await upload('c', undefined, { cpus: 2 }), ['task-4', undefined]);
   assert.deepEqual(await upload('c', undefined, { cpus: 2 }), ['task-4', undefined]);
-  assert.deepEqual(await upload('c'), ['task-5', undefined], 'its runs need less');
+  assert.deepEqual(await upload('c'), ['task-5', undefined], 'different needs create a version');
   const unknown = await service.limit('task-9', 1);
   assert.ok(!unknown.ok && unknown.error.code === 'NOT_FOUND');
 });

@@ -24,7 +24,7 @@ function atLevel4(t: TestContext) {
   return { ...world, requestOf, update, live };
 }
 
-test('a version that does not load goes live only if it breaks nothing', async (t) => {
+test('a version that fails to load goes live only if it replaces no working version', async (t) => {
   const cases = [
     [null, 'failed', '1 none'],
     ['loaded', 'failed', 'UNPROCESSABLE'],
@@ -115,7 +115,7 @@ test('concurrent updates and a deploy lose nothing', async (t) => {
   assert.equal(committed.ok || committed.error.code, 'CONFLICT');
 });
 
-test('secrets are kept, replaced and removed one by one, and keeping one needs the right to', async (t) => {
+test('an update keeps, replaces and removes secrets individually, and keeping one needs permission', async (t) => {
   const { deploy, update, live, functions } = atLevel4(t);
   const [p, q] = [secretVariable('P', 'one'), secretVariable('Q', '')];
   const file = { name: 'key', value: Uint8Array.of(1) };

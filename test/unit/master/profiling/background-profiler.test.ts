@@ -118,7 +118,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   };
 }
 
-describe('which size is worth a profile', () => {
+describe('choosing a size for background profiling', () => {
   const done = (changes: Partial<RunSpec> = {}, result: Partial<RunResult> = {}): Run => ({
     ...{ spec: spec('r', { inputSize: 1000, ...changes }), state: 'succeeded', error: null },
     ...{ assignment: null, attempts: 1, startedAtMs: 1, finishedAtMs: 2, result: resultOf(result) },
@@ -135,7 +135,7 @@ describe('which size is worth a profile', () => {
     return nextToProfile(runs, known)?.inputSize ?? null;
   };
 
-  test('that of the latest run beyond four times each that is known, in either direction', () => {
+  test('the chosen size is that of the latest run more than a factor of four from every profile', () => {
     assert.equal(next([done({ inputSize: 500 }), done({ inputSize: 401 }), done({ inputSize: 400 })]), 401);
     assert.equal(next([done({ inputSize: 24 }), done({ inputSize: 25 })]), 24);
     assert.equal(next([done({ inputSize: 401 })], [PROFILE, { ...PROFILE, inputSize: 1600 }]), null);
@@ -143,7 +143,7 @@ describe('which size is worth a profile', () => {
     assert.equal(next([done({ inputSize: 500 }), done({ inputSize: 401 })], [PROFILE], 401), 500);
   });
 
-  test('of a program that somebody measured by more than time', () => {
+  test('only programs that already have a cache-aware profile are profiled in the background', () => {
     const by = (profiler: Profile['profiler'], command = 'python3') => [{ ...PROFILE, profiler, command }];
     assert.equal(next([done()], []), null);
     assert.equal(next([done()], by('wallclock')), null);
@@ -154,7 +154,7 @@ describe('which size is worth a profile', () => {
     assert.equal(next([done({ command: 'node' })], by('cachegrind', 'node')), 1000);
   });
 
-  test('of a run that a benchmark can repeat soon: it succeeded, was quick, and was told its size only', () => {
+  test('only short, successful runs whose sole parameter is the size are profiled in the background', () => {
     const of = (text: string) => ({ parameters: text });
     assert.equal(next([done(of('{"input_size":1000}'))]), 1000);
     assert.equal(next([done(of('{"input_size":1000,"seed":1}'))]), null);
@@ -166,8 +166,8 @@ describe('which size is worth a profile', () => {
   });
 });
 
-describe('a master with nothing else to do', () => {
-  test('profiles a size that a run came with, and says so in a line', async () => {
+describe('an idle master', () => {
+  test('an idle master profiles a new input size, and logs it', async () => {
     const { run, pass, work, sizes, stateStore, lines } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
@@ -179,18 +179,18 @@ describe('a master with nothing else to do', () => {
     );
     await pass();
     await work();
-    assert.equal(sizes().length, 4, 'now it is known');
+    assert.equal(sizes().length, 4, 'the size now has a profile');
     assert.deepEqual(lines, ['profiled in the background']);
   });
 
-  test('does nothing of that unless it is told to', async () => {
+  test('nothing is profiled while background profiling is off', async () => {
     const { run, pass, sizes } = setUp('off');
     run('r1', { inputSize: 1000 });
     await pass();
     assert.deepEqual(sizes(), []);
   });
 
-  test('takes one size at a time', async () => {
+  test('background profiling measures one size at a time', async () => {
     const { run, pass, work, sizes } = setUp();
     run('r1', { inputSize: 1000 });
     run('r2', { inputSize: 9000 });
@@ -202,7 +202,7 @@ describe('a master with nothing else to do', () => {
     assert.equal(sizes().at(-1), 1000);
   });
 
-  test('waits while a run waits, or where it can simulate there is no room', async () => {
+  test('background profiling waits while runs are queued or no simulating node has capacity', async () => {
     const { run, pass, hear, apply, sizes } = setUp();
     run('r1', { inputSize: 1000 });
     run('r2', {}, null);
@@ -222,8 +222,8 @@ describe('a master with nothing else to do', () => {
   });
 });
 
-describe('a background profile is given up', () => {
-  test('as soon as a run has to wait; there is another try when none does', async () => {
+describe('stopping a background profile', () => {
+  test('a background profile is cancelled when a run is queued, and retried later', async () => {
     const { run, pass, work, apply, states, sizes, lines } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
@@ -241,19 +241,19 @@ describe('a background profile is given up', () => {
     assert.deepEqual(lines, ['profiled in the background']);
   });
 
-  test('when its node is drained or stops, which waits for its runs', async () => {
+  test('a background profile is cancelled when its node drains or stops', async () => {
     const { run, pass, hear, states } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
     hear({ takesRuns: false }, B);
     await settled();
-    assert.deepEqual(states(), ['assigned'], 'another node is none of its business');
+    assert.deepEqual(states(), ['assigned'], 'draining another node has no effect');
     hear({ takesRuns: false });
     await settled();
     assert.deepEqual(states(), ['cancelled']);
   });
 
-  test('for ever when it fails', async () => {
+  test('a size whose background profile failed is not tried again', async () => {
     const { run, pass, work, sizes, lines } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
@@ -267,7 +267,7 @@ describe('a background profile is given up', () => {
     assert.deepEqual(sizes(), [1000, 1001]);
   });
 
-  test('with its master; what one that is lost left is ended by the next, whatever that is told', async () => {
+  test('a new master cancels the background runs that its predecessor left', async () => {
     const { run, pass, apply, states, profiler, create, state } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
@@ -283,6 +283,6 @@ describe('a background profile is given up', () => {
     state.isReachable = true;
     create().start();
     await settled();
-    assert.deepEqual(states(), ['cancelled', 'assigned'], 'a benchmark that a client asked for goes on');
+    assert.deepEqual(states(), ['cancelled', 'assigned'], 'a requested benchmark continues');
   });
 });

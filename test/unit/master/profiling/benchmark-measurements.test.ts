@@ -5,7 +5,7 @@ import { memberOf, peerId } from '../../../builders/nouns.ts';
 import { TASK } from '../../state/fixtures.ts';
 import { Bench, CACHEGRIND, DOMAIN, type Ending, message, tellCurve } from './benchmark-fixture.ts';
 
-test('the pages that the program got by itself stand in the profile of that size', async () => {
+test('each profile records the memory pages of its baseline run', async () => {
   const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] });
   bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
   bench.carryOut = (measure, size) => ({
@@ -19,7 +19,7 @@ test('the pages that the program got by itself stand in the profile of that size
   assert.equal(new Map(profiles as [number, number][]).get(5), 150);
 });
 
-describe('what a miss costs that was simulated', () => {
+describe('calibrating the cost of a simulated miss', () => {
   const all = ['resctrl', ...CACHEGRIND];
   const carryOut = (measure: Measure | null): Ending => ({
     ...tellCurve(measure),
@@ -27,7 +27,7 @@ describe('what a miss costs that was simulated', () => {
   });
   const request = { profiler: 'cachegrind', inputSize: 1 } as const;
 
-  test('is told by two runs in held ways, a small profile of their own', async () => {
+  test('two runs with enforced ways calibrate the miss cost, and form a profile of their own', async () => {
     const bench = new Bench({ a: all });
     bench.carryOut = carryOut;
     const answer = await bench.benchmark(request);
@@ -46,10 +46,10 @@ describe('what a miss costs that was simulated', () => {
     assert.match(known?.note ?? '', /calibrate/);
     bench.plans.length = 0;
     assert.ok((await bench.benchmark(request)).ok);
-    assert.deepEqual(bench.measured, [null, 20], 'it is known now');
+    assert.deepEqual(bench.measured, [null, 20], 'the calibration is reused');
   });
 
-  test('is left out where nothing holds ways, others use the cache, or one execution was allowed', async () => {
+  test('calibration is skipped without resctrl, on a busy cache, or with a limit of one execution', async () => {
     const [unheld, busy, frugal] = [
       new Bench({ a: CACHEGRIND }),
       new Bench({ a: all }),
@@ -63,7 +63,7 @@ describe('what a miss costs that was simulated', () => {
     }
   });
 
-  test('stays unknown when one of them fails, and the benchmark succeeds', async () => {
+  test('a failed calibration run does not fail the benchmark', async () => {
     const bench = new Bench({ a: all });
     bench.carryOut = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
     assert.ok((await bench.benchmark(request)).ok);
@@ -83,7 +83,7 @@ describe('half the input size', () => {
   const kept = ({ state }: Bench): string[] =>
     state.stateStore.profiles(TASK.id).map(({ inputSize, profiler }) => `${inputSize} ${profiler}`);
 
-  test('is measured by one more execution, and is a profile of its own', async () => {
+  test('half the input size is measured with one more execution, as a separate profile', async () => {
     const bench = setUp();
     const answer = await bench.benchmark({ inputSize: 701 });
     assert.ok(answer.ok, message(answer));
@@ -95,7 +95,7 @@ describe('half the input size', () => {
     assert.deepEqual(half, { ...answer.value, inputSize: 350 });
   });
 
-  test('is left out where only one execution was allowed, or it took several to know the curve', async () => {
+  test('half the size is skipped with a limit of one execution, or if the curve took several', async () => {
     const one = setUp();
     assert.ok((await one.benchmark({ executions: 1 })).ok);
     assert.deepEqual(one.sizes, [5, 5]);
@@ -107,7 +107,7 @@ describe('half the input size', () => {
     assert.deepEqual(new Set(several.sizes), new Set([5]));
   });
 
-  test('is left out where the command names the size, too', async () => {
+  test('half the size is skipped if the command also contains the size', async () => {
     for (const [command, isHalved] of [
       ['./task --size=700', false],
       ['./task 700', false],
@@ -119,7 +119,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('is left alone where it was measured as well or better', async () => {
+  test('half the size is skipped if it has a profile from an equal or better profiler', async () => {
     for (const [profiler, isHalved] of [
       ['resctrl', false],
       ['cachegrind', false],
@@ -147,7 +147,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('that fails is a remark in the profile of the size that was asked for', async () => {
+  test('a failure at half the size becomes a note in the requested profile', async () => {
     const bench = setUp();
     bench.carryOut = (measure, inputSize) =>
       inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : tellCurve(measure);
@@ -160,7 +160,7 @@ describe('half the input size', () => {
     assert.deepEqual(kept(bench), ['700 cachegrind']);
   });
 
-  test('a client that goes away meanwhile cancels the benchmark: nothing is kept', async () => {
+  test('a client that disconnects during the half-size run cancels the benchmark, and no profile is stored', async () => {
     const bench = setUp();
     const client = new AbortController();
     bench.carryOut = (measure, inputSize) => {
@@ -178,11 +178,15 @@ describe('the memory bandwidth of a point', () => {
   const bandwidths = async (bench: Bench): Promise<unknown[]> => {
     const answer = await bench.benchmark();
     assert.ok(answer.ok, message(answer));
-    assert.deepEqual(bench.state.stateStore.profiles(TASK.id), [answer.value], 'as it is kept');
+    assert.deepEqual(
+      bench.state.stateStore.profiles(TASK.id),
+      [answer.value],
+      'the stored profile is the returned one',
+    );
     return answer.value.points.map((point) => [point.ways, point.bandwidthBytesPerSecond]);
   };
 
-  test('by resctrl is the median of what the counters said', async () => {
+  test("with resctrl, a point's bandwidth is the median of the counter readings", async () => {
     const bench = new Bench({ a: ['resctrl'] });
     const said = [70, 10, undefined, 30, 90, 20, 80];
     bench.carryOut = () => {
@@ -197,7 +201,7 @@ describe('the memory bandwidth of a point', () => {
     ]);
   });
 
-  test('by cachegrind is its misses in the time that the program takes by itself', async () => {
+  test("with cachegrind, a point's bandwidth is its misses divided by the baseline duration", async () => {
     const bench = new Bench();
     bench.carryOut = (measure) =>
       measure ? { seconds: 50, llMisses: measure.ways < 20 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };
@@ -207,7 +211,7 @@ describe('the memory bandwidth of a point', () => {
     ]);
   });
 
-  test('is left out where nobody counts', async () => {
+  test('a wallclock profile has no bandwidth', async () => {
     const timed = new Bench({ a: ['wallclock'] });
     timed.carryOut = () => ({ bandwidth: 7 });
     assert.deepEqual(await bandwidths(timed), [

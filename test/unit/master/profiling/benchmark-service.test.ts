@@ -13,7 +13,7 @@ import {
   tellCurve,
 } from './benchmark-fixture.ts';
 
-test('nothing is measured where no runs are taken; when a node is drained meanwhile another one can be asked', async () => {
+test('a benchmark fails when its node is drained, and a retry uses another node', async () => {
   const bench = new Bench({ a: CACHEGRIND, b: CACHEGRIND });
   const drain = (): Ending => {
     const isLate = bench.plans.length >= 2;
@@ -33,7 +33,7 @@ test('nothing is measured where no runs are taken; when a node is drained meanwh
 });
 
 describe('a benchmark', () => {
-  test('by cachegrind: one real way, the simulable cache, as few executions as the curve needs', async () => {
+  test('a cachegrind benchmark reserves one real way, and runs only as often as the curve needs', async () => {
     const bench = new Bench();
     bench.carryOut = (measure) => ({ seconds: measure && measure.ways < 7 ? 3 : 1 });
     const answer = await bench.benchmark();
@@ -61,7 +61,7 @@ describe('a benchmark', () => {
     assert.deepEqual(bench.state.stateStore.profiles(TASK.id), [answer.value]);
   });
 
-  test('takes one execution where that tells the whole curve', async () => {
+  test('a benchmark needs one execution if that yields the whole curve', async () => {
     const bench = new Bench({ a: CACHEGRIND });
     bench.carryOut = tellCurve;
     for (const inputSize of [1, 0]) {
@@ -78,7 +78,7 @@ describe('a benchmark', () => {
     }
   });
 
-  test('with few executions measures where they tell the most, and no more', async () => {
+  test('with limited executions, a benchmark measures the most informative way counts', async () => {
     for (const [executions, edge] of [
       [2, 7],
       [3, 7],
@@ -99,7 +99,7 @@ describe('a benchmark', () => {
     }
   });
 
-  test('of a command that starts other programs says what was measured', async () => {
+  test('a benchmark of a command that starts other programs notes what was measured', async () => {
     const bench = new Bench();
     bench.carryOut = () => ({ processes: { count: 31, mostly: '/bin/bash /shims/python3', share: 0.704 } });
     const answer = await bench.benchmark();
@@ -110,7 +110,7 @@ describe('a benchmark', () => {
     );
   });
 
-  test('by time: unenforced ways are not reserved, points are repeated, the samples kept', async () => {
+  test('a wallclock benchmark reserves no unenforced ways, repeats its points and keeps the samples', async () => {
     const bench = new Bench({ a: ['wallclock'] });
     const answer = await bench.benchmark();
     assert.ok(answer.ok);
@@ -120,7 +120,7 @@ describe('a benchmark', () => {
     assert.deepEqual(answer.value.points[0], { ways: 1, seconds: [1, 1, 1] });
   });
 
-  test('the time limit of a simulated run: a hundredfold, less when the program is known to be quick', async () => {
+  test('a simulated run gets 100 times the time limit, or less if the program is known to be fast', async () => {
     for (const [alone, timeLimitMs, expected] of [
       [0.01, null, 60_000],
       [2, null, 600_000],
@@ -135,7 +135,7 @@ describe('a benchmark', () => {
   });
 });
 
-describe('auto', () => {
+describe('the auto profiler', () => {
   const wallclock = async (bench: Bench, changes: Partial<BenchmarkRequest>, note: RegExp) => {
     const answer = await bench.benchmark(changes);
     assert.ok(answer.ok, message(answer));
@@ -144,7 +144,7 @@ describe('auto', () => {
     assert.equal(answer.value.ways, 16);
   };
 
-  test('goes where the best profiler is, and there to the quietest domain', async () => {
+  test('auto picks the best profiler, and then the least busy domain that has it', async () => {
     const bench = new Bench({ a: ['wallclock'], b: CACHEGRIND });
     const busy = { ...DOMAIN, node: 'b', domain: 1, freeWays: 3 };
     bench.domains = [DOMAIN, busy, { ...DOMAIN, node: 'b', domain: 2, freeWays: 9 }];
@@ -161,7 +161,7 @@ describe('auto', () => {
     assert.equal(bench.plans[0]?.pinnedTo?.node, 'a');
   });
 
-  test('times what compiles while it runs, and says so', async () => {
+  test('auto times a JIT runtime instead of simulating it, and notes why', async () => {
     for (const command of ['node', '/usr/bin/node --test', 'env java -jar', 'pypy3.10'])
       await wallclock(new Bench(), { command }, /compiles while it runs/);
     for (const command of ['python3', './node-like', 'sh -c node']) {
@@ -172,14 +172,14 @@ describe('auto', () => {
     assert.ok(named.ok && named.value.profiler === 'cachegrind');
   });
 
-  test('times what valgrind cannot run, and says so', async () => {
+  test('auto times a program that valgrind cannot run, and notes why', async () => {
     const bench = new Bench();
     bench.carryOut = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
     await wallclock(bench, {}, /works by itself, but not under cachegrind.*Illegal instruction/);
   });
 
-  test('believes resctrl only where it held the partition, and goes on to the next best', async () => {
+  test('auto accepts resctrl results only if the partition was enforced, and otherwise falls back', async () => {
     const profilers = { a: ['resctrl', ...CACHEGRIND] };
     const held = new Bench(profilers);
     held.carryOut = () => ({ enforcement: 'enforced' });
@@ -197,7 +197,7 @@ describe('auto', () => {
     assert.match(message(named), /resctrl did not enforce the partition/);
   });
 
-  test('times what would be simulated for long, and says so', async () => {
+  test('auto times a program that would take too long to simulate, and notes why', async () => {
     const bench = new Bench();
     bench.carryOut = () => ({ seconds: 7 });
     await wallclock(bench, {}, /takes 7\.0 s by itself/);
@@ -206,7 +206,7 @@ describe('auto', () => {
   });
 });
 
-describe('nothing is kept, and a sentence says why,', () => {
+describe('a failed benchmark', () => {
   const refused = async (bench: Bench, code: string, sentence: RegExp, changes = {}) => {
     const answer = await bench.benchmark(changes);
     assert.equal(answer.ok ? 'ok' : answer.error.code, code, message(answer));
@@ -214,14 +214,14 @@ describe('nothing is kept, and a sentence says why,', () => {
     assert.deepEqual(bench.state.stateStore.profiles(TASK.id), []);
   };
 
-  test('when the program fails by itself', async () => {
+  test('a benchmark stores nothing if the baseline run fails', async () => {
     const bench = new Bench();
     bench.carryOut = () => ({ state: 'failed', error: 'The program ended with exit status 3.' });
     await refused(bench, 'UNPROCESSABLE', /run1 with 1 ways failed .*status 3/);
     assert.equal(bench.plans.length, 1);
   });
 
-  test('when the profiler that was named cannot run it, or is nowhere', async () => {
+  test('a benchmark stores nothing if the requested profiler fails or is unavailable', async () => {
     const bench = new Bench();
     bench.carryOut = (measure) => (measure ? { state: 'timed_out', error: 'Too slow.' } : {});
     await refused(bench, 'UNPROCESSABLE', /not under cachegrind.*timed out/, { profiler: 'cachegrind' });
@@ -229,7 +229,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     await refused(new Bench(), 'UNPROCESSABLE', none, { profiler: 'resctrl' });
   });
 
-  test('when one of its runs is cancelled or lost', async () => {
+  test('a benchmark stores nothing if one of its runs is cancelled or lost', async () => {
     for (const state of ['cancelled', 'lost'] as const) {
       const bench = new Bench();
       bench.carryOut = (measure) => (measure?.ways === 1 ? { state } : {});
@@ -238,7 +238,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     }
   });
 
-  test('when the client goes away: its run is cancelled, and no other begins', async () => {
+  test('a client that disconnects cancels the current benchmark run, and no other starts', async () => {
     const bench = new Bench();
     const client = new AbortController();
     bench.carryOut = (measure) => {
@@ -253,7 +253,7 @@ describe('nothing is kept, and a sentence says why,', () => {
     assert.deepEqual(bench.state.stateStore.profiles(TASK.id), []);
   });
 
-  test('when there is no such task, or no node is heard', async () => {
+  test('a benchmark is refused for an unknown task, or while no node has reported its cache', async () => {
     await refused(new Bench(), 'NOT_FOUND', /no task x/, { taskId: 'x' });
     const bench = new Bench();
     bench.domains = [];
@@ -261,7 +261,7 @@ describe('nothing is kept, and a sentence says why,', () => {
   });
 });
 
-test('profiles of one size by different profilers stand beside each other', async () => {
+test('profiles of one size from different profilers are stored side by side', async () => {
   const bench = new Bench();
   for (const profiler of ['wallclock', 'cachegrind', 'wallclock'] as const)
     assert.ok((await bench.benchmark({ profiler })).ok);
@@ -269,7 +269,7 @@ test('profiles of one size by different profilers stand beside each other', asyn
   assert.deepEqual(kept.toSorted(), ['cachegrind', 'wallclock']);
 });
 
-test('a benchmark leaves out a node that lacks its interpreter, though that has the better profiler', async () => {
+test('a benchmark skips a node that lacks its interpreter, even if that node has the better profiler', async () => {
   const bench = new Bench({ a: CACHEGRIND, b: ['wallclock'] });
   bench.domains = [DOMAIN, { ...DOMAIN, node: 'b' }];
   bench.lacks('a', 'lua');

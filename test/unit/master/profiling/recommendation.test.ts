@@ -39,7 +39,7 @@ function advice(
   });
 }
 
-test('a steep curve gets a command, and the ways that its limit takes', () => {
+test('a steep curve is answered with a command and the ways that its limit needs', () => {
   const { verdict, command, ways, maxSlowdown } = advice(STEEP);
   assert.deepEqual(
     [verdict, command, ways, maxSlowdown],

@@ -24,7 +24,7 @@ test('only a reservation holds ways, and releasing it starts a waiting run', asy
   assert.equal(stateStore.run('r1')?.state, 'assigned');
 });
 
-test('a committed demand leaves its ways to the tables, and still counts for its tenant and the plugins', () => {
+test('a committed demand leaves counting its ways to the state store, and still counts for its tenant and the plugins', () => {
   const { scheduler, apply } = setUp();
   const { demands } = scheduler;
   apply({

@@ -26,7 +26,7 @@ test('only a best-effort run without CPUs of its own is dispatched with low prio
   assert.equal(await isLow({ yields: true, purpose: 'benchmark' }), undefined);
 });
 
-test('a dispatch has the weights of its tenant and of those above it', async () => {
+test("a dispatch carries the weights of its tenant and of the tenant's parents", async () => {
   assert.deepEqual((await dispatchOf({ tenant: 'acme.web' })).tenant, { name: 'acme.web', weights: [3, 7] });
   assert.deepEqual((await dispatchOf({})).tenant, { name: 'default', weights: [1] });
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { storeOutput } from '../../../../node/master/runs/outputs.ts';
 import { readOutput } from '../../../../node/service/run-output.ts';
 
-test('what a program wrote is kept in the record to the byte', async () => {
+test('inline program output is stored byte for byte', async () => {
   const none = () => assert.fail('it is small enough for the record');
   const shelf = { ingest: none, open: none, has: none, put: none };
   for (const [encoding, ...bytes] of [

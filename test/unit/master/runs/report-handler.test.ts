@@ -57,7 +57,7 @@ function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = f
   return { desk, stateStore, apply, proposed, ingested };
 }
 
-test('the success of a second attempt is that of the run; its failure is its own', async () => {
+test('a successful speculative attempt finishes the run, and a failed one does not affect it', async () => {
   const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   for (const [id, state] of [
@@ -79,7 +79,7 @@ test('the success of a second attempt is that of the run; its failure is its own
   assert.equal((await desk.report(LIAR, { ...REPORT, runId: 'lucky' })).type, 'refused');
 });
 
-test('what would not apply is neither stored nor proposed', async () => {
+test('a stale report is neither stored nor proposed', async () => {
   const { desk, apply, proposed, ingested } = deskWith(async () => succeed(undefined));
   const late = { ...FENCE, term: term + 1 };
   assert.equal((await desk.started(WORKER, late)).type, 'refused');
@@ -92,7 +92,7 @@ test('what would not apply is neither stored nor proposed', async () => {
   assert.deepEqual([proposed, ingested], [['run-start'], []]);
 });
 
-test('what a run had done until it was cancelled is kept, once, and changes nothing else', async () => {
+test('the output of a cancelled run is recorded once, and the run stays cancelled', async () => {
   const { desk, stateStore, apply, proposed } = deskWith(async () => succeed(undefined), true);
   assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
   apply({ type: 'run-cancel', runId, atMs: 3 });
@@ -103,7 +103,7 @@ test('what a run had done until it was cancelled is kept, once, and changes noth
   assert.equal(
     (await desk.report(WORKER, { ...REPORT, state: 'cancelled' })).type,
     'refused',
-    'it never began',
+    'a report without a result adds nothing',
   );
   const report = { ...loud(1), state: 'cancelled', elsewhere: true } as const;
   assert.equal((await desk.report(WORKER, report)).type, 'ok');
@@ -115,7 +115,7 @@ test('what a run had done until it was cancelled is kept, once, and changes noth
   assert.deepEqual(proposed, ['run-start', 'run-result']);
 });
 
-test('what a node could not start goes to another, if there is one, and that attempt does not count', async () => {
+test('a run that a node could not start moves to another node if possible, without using an attempt', async () => {
   const report = { ...REPORT, state: 'failed', error: 'no python3', elsewhere: true } as const;
   for (const mayMove of [true, false]) {
     const { desk, stateStore, proposed } = deskWith(async () => succeed(undefined), mayMove);
@@ -128,7 +128,7 @@ test('what a node could not start goes to another, if there is one, and that att
   }
 });
 
-test('the times of a run are in order, whatever its node and its masters take for the time', async () => {
+test("a run's timestamps stay in order when the clocks of its node and masters differ", async () => {
   const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   const createdAtMs = new FakeClock().nowMs() + 60_000;
@@ -142,7 +142,7 @@ test('the times of a run are in order, whatever its node and its masters take fo
   assert.deepEqual(times, [createdAtMs, createdAtMs, createdAtMs]);
 });
 
-test('the clock of a node moves the moments of its runs, and no duration', async () => {
+test("clock skew on a node shifts a run's timestamps but not its durations", async () => {
   const now = new FakeClock().nowMs();
   const told = async (result: Partial<RunResult>) => {
     const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
@@ -158,9 +158,9 @@ test('the clock of a node moves the moments of its runs, and no duration', async
   };
   const at = (preparedAtMs: number, startedAtMs: number) =>
     told({ preparedAtMs: now + preparedAtMs, startedAtMs: now + startedAtMs });
-  assert.deepEqual(await at(-70, -60), [-70, -60], 'as it is');
+  assert.deepEqual(await at(-70, -60), [-70, -60], 'no skew');
   assert.deepEqual(await at(-5_070, -5_060), [-100, -90], 'behind: prepared when it was placed');
-  assert.deepEqual(await at(4_930, 4_940), [-60, -50], 'ahead: over when it is told');
+  assert.deepEqual(await at(4_930, 4_940), [-60, -50], 'ahead: finished when it was reported');
   assert.deepEqual(await at(4_940, -now), [-50, -50], 'started before it was prepared');
   assert.deepEqual(await at(-now, 4_940), [-100, -50], 'prepared for half a century');
   assert.deepEqual(await told({ executionTimeNs: Number.MAX_SAFE_INTEGER }), [-100, -100]);
@@ -168,7 +168,7 @@ test('the clock of a node moves the moments of its runs, and no duration', async
   assert.equal((await told({ ...older, executionTimeNs: 50e6 }))[1], -50);
 });
 
-test('what its node gives back is queued again and does not count; nobody else can give it back', async () => {
+test('only the assigned node can return a run, which is requeued without using an attempt', async () => {
   const { desk, stateStore } = deskWith(async () => succeed(undefined));
   assert.equal((await desk.givenBack(LIAR, FENCE)).type, 'refused');
   assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'ok');
@@ -176,7 +176,7 @@ test('what its node gives back is queued again and does not count; nobody else c
   assert.deepEqual([run?.state, run?.attempts, run?.excused], ['queued', 1, 1]);
 });
 
-test('of many reports of a run at once one is taken', async () => {
+test('only one of several concurrent reports for a run is handled', async () => {
   const gate = Promise.withResolvers<void>();
   const { desk, proposed, ingested } = deskWith(async () => succeed(await gate.promise));
   const first = desk.report(WORKER, loud(0));
@@ -187,7 +187,7 @@ test('of many reports of a run at once one is taken', async () => {
   assert.deepEqual([proposed, ingested.length], [['run-finish'], 2]);
 });
 
-test('a run that is requeued while its output is stored is proposed no more', async () => {
+test('a report is not proposed if the run was requeued while its output was being stored', async () => {
   const { desk, apply, proposed } = deskWith(async () => {
     apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
     return succeed(undefined);
@@ -196,7 +196,7 @@ test('a run that is requeued while its output is stored is proposed no more', as
   assert.deepEqual(proposed, []);
 });
 
-test('while nothing can be replicated, a worker may repeat its report, and not send ever new ones', async () => {
+test('while replication fails, a worker may repeat its report but cannot keep storing new outputs', async () => {
   let isFull = true;
   const full = fail({ code: 'UNAVAILABLE', message: 'full', retryAfterSeconds: 1 } as const);
   const { desk, ingested } = deskWith(async () => (isFull ? full : succeed(undefined)));
@@ -207,7 +207,7 @@ test('while nothing can be replicated, a worker may repeat its report, and not s
   isFull = false;
 });
 
-test('of an attempt only the node that carries it out may tell', async () => {
+test('only the assigned node can report on an attempt', async () => {
   const { stateStore, apply } = stateWithTask();
   const proposed: string[] = [];
   const propose = async (command: Command) => {
@@ -241,7 +241,7 @@ test('of an attempt only the node that carries it out may tell', async () => {
   assert.equal(stateStore.run(runId)?.state, 'succeeded');
 });
 
-test('how many neighbours a run had is kept', async () => {
+test('the number of co-running runs is stored with the result', async () => {
   const { desk, stateStore } = deskWith(async () => succeed(undefined));
   await desk.report(WORKER, {
     ...loud(1),

@@ -27,7 +27,7 @@ function setUp(options: RetentionOptions) {
   return { retention, apply, clock, proposed, end, kept };
 }
 
-test('runs go that were over for as long as they are kept, and the oldest of too many', () => {
+test('finished runs expire by age, and the oldest expire when there are too many', () => {
   const { retention, apply, clock, proposed, end, kept } = setUp({ keepRuns: 2, keepRunsFor: 60_000 });
   apply({ type: 'run-create', spec: spec('w'), assignment: null });
   end('a');
@@ -35,7 +35,7 @@ test('runs go that were over for as long as they are kept, and the oldest of too
   end('b');
   assert.equal(proposed.length, 0, 'nothing is due');
   clock.advance(40_000);
-  assert.equal(kept(), 'wb', 'one that waits stays, whatever its age');
+  assert.equal(kept(), 'wb', 'a queued run never expires');
   for (const id of 'cde') end(id);
   clock.advance(10_000);
   assert.equal(kept(), 'wde');
@@ -45,7 +45,7 @@ test('runs go that were over for as long as they are kept, and the oldest of too
   assert.equal(kept(), 'wde');
 });
 
-test('by default they stay as long as there is room', () => {
+test('by default, finished runs do not expire by age', () => {
   const { clock, proposed, end, kept } = setUp({ keepRuns: null, keepRunsFor: null });
   end('a');
   clock.advance(10_000_000);

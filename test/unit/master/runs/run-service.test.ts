@@ -96,19 +96,19 @@ describe('a run of a function', () => {
   const FLAT = [1.02, 1.01, 1, 1];
   const STEEP = [3, 2, 1.5, 1];
 
-  test('that gains nothing from cache belongs into the shared pool', async () => {
+  test('a cache-insensitive run goes to the shared pool', async () => {
     assert.deepEqual(await specOf([{ profiler: 'cachegrind', seconds: FLAT }]), {
       sensitive: false,
       ways: 1,
     });
   });
-  test('that gains has ways of its own', async () => {
+  test('a cache-sensitive run gets dedicated ways', async () => {
     assert.equal((await specOf([{ profiler: 'cachegrind', seconds: STEEP }])).sensitive, true);
   });
-  test('that was never benchmarked has its equal share', async () => {
+  test('a run of a function that was never benchmarked gets an equal share of the ways', async () => {
     assert.deepEqual(await specOf([]), { sensitive: true, ways: 1 });
   });
-  test('is not sent there by times that say nothing about cache', async () => {
+  test('wallclock times alone never send a run to the shared pool', async () => {
     assert.equal((await specOf([{ profiler: 'wallclock', seconds: FLAT }])).sensitive, true);
     const both = await specOf([
       { profiler: 'cachegrind', seconds: STEEP },
@@ -116,12 +116,12 @@ describe('a run of a function', () => {
     ]);
     assert.equal(both.sensitive, true);
   });
-  test('is not sent there by another input size, unless that is sure', async () => {
+  test('a flat curve at a distant input size does not send a run to the shared pool', async () => {
     assert.equal((await specOf([{ profiler: 'cachegrind', seconds: FLAT }], 5000)).sensitive, true);
   });
 });
 
-test('the secrets of a task are for its own command: no other program is run or measured with them', async () => {
+test('a task with secrets cannot be run or benchmarked with another command', async () => {
   const { apply, service } = setUp();
   const measured = { inputSize: 100, profiler: 'wallclock', points: [{ ways: 1, seconds: [1] }] } as const;
   const where = { note: null, ways: 1, wayBytes: 1024, cpuModel: 'x', node: 'n', measuredAtMs: 1 };
@@ -137,7 +137,7 @@ test('the secrets of a task are for its own command: no other program is run or 
   const measure = async (command: string) =>
     service.measure({ ...request, command }, { ways: 1, measure: null, pinnedTo: null, timeLimitMs: 1 });
   const thief = "sh -c 'cat $FSCHED_SECRETS_DIR/*'";
-  assert.ok((await run(thief)).ok, 'without secrets it may');
+  assert.ok((await run(thief)).ok, 'any command is allowed without secrets');
   const secret = { name: 'A', value: new Uint8Array(1) };
   apply({ type: 'task-secrets', taskId: TASK.id, secrets: [seal(KEY, `task ${TASK.id}`, secret)] });
   for (const ask of [run, measure]) {
@@ -149,7 +149,7 @@ test('the secrets of a task are for its own command: no other program is run or 
 });
 
 describe('a submission that is repeated with its Idempotency-Key', () => {
-  test('is the same run when its secrets have the same names and sizes, though they are sealed anew', async () => {
+  test('a repeated submission returns the same run if its secrets have the same names and sizes', async () => {
     const { apply, submit, sealing } = setUp();
     const [a, b] = ['aaa', 'bbb'].map((text) => new TextEncoder().encode(text)) as [Uint8Array, Uint8Array];
     assert.equal(await submit(1, [{ name: 'A', value: a }]), 'run-1');
@@ -165,14 +165,14 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     }
   });
 
-  test('is the same run even when a newer task has taken the name, with another command', async () => {
+  test('a repeated submission returns the same run after a newer version was uploaded', async () => {
     const { apply, submit } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2', command: null } });
     assert.equal(await submit({ word: 'a' }), 'run-1');
   });
 
-  test('is the same run even when its task was deleted since', async () => {
+  test('a repeated submission returns the same run after its task was deleted', async () => {
     const { apply, submit, service } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     apply({ type: 'run-cancel', runId: 'run-1', atMs: 5 });
@@ -188,7 +188,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.equal(await run('once'), 'CONFLICT', 'that one had parameters');
   });
 
-  test('is the same run for the version that it was asked for, and none of another', async () => {
+  test('a repeated submission returns the same run for its version, and conflicts for another version', async () => {
     const { apply, service } = setUp();
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2' } });
     const submit = async (functionName: string) => {
@@ -202,7 +202,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.deepEqual(answers, ['task-1', 'task-1', 'CONFLICT', 'task-1', 'CONFLICT']);
   });
 
-  test('is the same run, or refused, also when the run is over and its parameters are gone', async () => {
+  test('a repeated submission is still compared after the run has finished and dropped its parameters', async () => {
     const { apply, submit } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     apply({ type: 'run-cancel', runId: 'run-1', atMs: 5 });
@@ -211,7 +211,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.equal(await submit(undefined), 'CONFLICT');
   });
 
-  test('is refused with the name of what differs', async () => {
+  test('a conflicting submission is refused with the name of the field that differs', async () => {
     const { service } = setUp();
     const asked = {
       functionName: 'sort',
@@ -227,7 +227,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
       const answer = await service.submit({ ...asked, priority: 1, retry: { ...retry }, ...changes });
       return answer.ok ? answer.value.spec.id : (/\((\w+) differs\)/.exec(answer.error.message)?.[1] ?? '');
     };
-    assert.equal(await told({ startByMs: 5 }), made.value.spec.id, 'deadlines may be told as of now');
+    assert.equal(await told({ startByMs: 5 }), made.value.spec.id, 'relative deadlines may differ');
     for (const [changes, what] of [
       [{ parameters: '2' }, 'parameters'],
       [{ priority: 2 }, 'priority'],
@@ -241,7 +241,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
       assert.equal(await told(changes), what);
   });
 
-  test('is compared by its whole `after` list, also once the run has finished', async () => {
+  test('a repeated submission is compared by its whole `after` list, even once the run has finished', async () => {
     const { service, apply } = setUp();
     assert.ok(apply({ type: 'feature-level', level: 3, members: [] }).ok);
     const call = { functionName: 'sort', parameters: '1', secrets: [], maxSlowdown: null };
@@ -264,20 +264,20 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.deepEqual(await repeats(), ['run-4', 'CONFLICT', 'CONFLICT']);
   });
 
-  test('is the same run, or refused, also when the first is not committed yet', async () => {
+  test('a repeated submission is recognized even before the first is committed', async () => {
     const { submit } = setUp();
     const together = ['a', 'b', 'a'].map((word) => submit({ word }));
     assert.deepEqual(await Promise.all(together), ['run-1', 'CONFLICT', 'run-1']);
   });
 
-  test('is refused when its parameters are only written in another way, which programs may tell apart', async () => {
+  test('parameters are compared as text, so large integers that parse alike still conflict', async () => {
     const { submit } = setUp();
     assert.equal(await submit('{"n":9007199254740993}'), 'run-1');
     assert.equal(await submit('{"n":9007199254740993}'), 'run-1');
     assert.equal(await submit('{"n":9007199254740992}'), 'CONFLICT');
   });
 
-  test('is refused when only the parameters differ, not their size', async () => {
+  test('different parameters of the same size conflict', async () => {
     const { submit } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     assert.equal(await submit({ word: 'b' }), 'CONFLICT');
@@ -285,7 +285,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
   });
 });
 
-test('a measurement has the key of its plan, not that of the request for the benchmark', async () => {
+test('a measurement run uses the idempotency key of its plan, not that of the benchmark request', async () => {
   const { service } = setUp();
   const request = { command: 'python3', inputSize: 1, timeLimitMs: null, idempotencyKey: 'of the request' };
   const plan = { ways: 1, measure: null, pinnedTo: null, timeLimitMs: 1 };
@@ -301,7 +301,7 @@ describe('a function of a tenant', () => {
   const OTHER = { ...TASK, id: 'theirs', tenant: 'acme' };
   const request = { functionName: TASK.name, parameters: null, secrets: [], maxSlowdown: null } as const;
 
-  test('is found by its tenant alone; its runs are of that tenant, and their keys are its own', async () => {
+  test('functions, runs and idempotency keys are scoped to their tenant', async () => {
     const { apply, service } = setUp();
     apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
     const unknown = await service.submit({ ...request, tenant: 'acme', idempotencyKey: 'k' });
@@ -327,7 +327,7 @@ describe('a function of a tenant', () => {
     }
   });
 
-  test('is given no more ways than its tenant may have', async () => {
+  test("a run gets no more ways than its tenant's quota", async () => {
     const { apply, service } = setUp();
     const limits = { ...NO_LIMITS, ways: 2 };
     apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits, createdAtMs: 1 } });

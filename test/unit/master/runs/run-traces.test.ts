@@ -5,7 +5,7 @@ import type { Span } from '../../../../node/tracing/tracing.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 
-test('a run and its second attempt are told once each, whichever of the two ended first', () => {
+test('a run and its speculative attempt each get one span, whichever ends first', () => {
   const { stateStore, apply } = stateWithTask();
   const spans: Span[] = [];
   const place = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;

@@ -88,7 +88,7 @@ describe('best-effort runs', () => {
     profiled: PROFILED,
     insensitive: { ways: 1, sensitive: false },
   })) {
-    test(`that are ${name} fill all 80 CPUs of a two-socket server`, async () => {
+    test(`${name} best-effort runs fill all 80 CPUs of a two-socket server`, async () => {
       const { admit, end, running } = cluster(server(NODE_A, 40, [socket, socket]));
       for (let i = 0; i < 81; i++) await admit(kind);
       assert.equal(running().length, 80);
@@ -97,13 +97,13 @@ describe('best-effort runs', () => {
     });
   }
 
-  test('keep one way each on a node of an older release', async () => {
+  test('best-effort runs keep one way each on a node of an older release', async () => {
     const { admit, running } = cluster(server(NODE_A, 40, [{ ways: 11 }], { featureLevel: 2 }));
     for (let i = 0; i < 12; i++) await admit(UNPROFILED);
     assert.equal(running().length, 11);
   });
 
-  test('share the whole cache of a server, and give up all but three ways for a guarantee', async () => {
+  test('best-effort runs share the whole cache, and give up all but three ways for a guarantee', async () => {
     const { admit, orders } = cluster(server(NODE_A, 40, [{ ways: 15, partitions: 14 }]));
     for (let i = 0; i < 30; i++) await admit(UNPROFILED);
     assert.equal(orders()[0]?.yields?.wanted, 15);
@@ -111,12 +111,12 @@ describe('best-effort runs', () => {
     assert.equal((await admit({ ways: 1 })).state, 'queued');
   });
 
-  test('record the slowdown on their own cache, even if it needs as many ways', async () => {
+  test('a best-effort run records the slowdown for the cache that it is placed on', async () => {
     const { assignment } = await cluster(VM).admit(PROFILED);
     assert.deepEqual([assignment?.choice?.needed, assignment?.choice?.atMost], [12, 1]);
   });
 
-  test('take idle cores before SMT siblings', async () => {
+  test('best-effort runs take idle cores before SMT siblings', async () => {
     const { admit, running } = cluster(server(NODE_A, 4, [{ cores: 2 }, { cores: 2 }]));
     for (let i = 0; i < 4; i++) await admit(UNPROFILED);
     assert.deepEqual(
@@ -143,12 +143,12 @@ describe('a virtual machine', () => {
     return fixture;
   }
 
-  test('uses both CPUs unless measured times clearly favour waiting', async () => {
+  test('a virtual machine uses both CPUs unless measured times clearly favour waiting', async () => {
     for (const together of [[], [2, 2, 2], [5, 5], [5, 1, 5]])
       assert.equal((await observed(together)).running().length, 2, `${together}`);
   });
 
-  test('delays only the runs that slow each other, and only until the evidence expires', async () => {
+  test('a virtual machine delays only the runs that slow each other, and only until the evidence expires', async () => {
     const { running, admit, end, clock, hearAll, scheduler } = await observed([3, 3, 3]);
     assert.equal(running().length, 1);
     const other = await admit({ ...PROFILED, inputSize: 7 });
@@ -164,7 +164,7 @@ describe('a virtual machine', () => {
 });
 
 describe('guaranteed runs', () => {
-  test('allow for the system reserve, unlike best-effort runs', async () => {
+  test('guaranteed runs allow for the system reserve, unlike best-effort runs', async () => {
     const falling: typeof expected = (_demand, { ways }) => ({
       believed: { slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)), quantiles: [] },
     });
@@ -181,7 +181,7 @@ describe('guaranteed runs', () => {
     assert.deepEqual(await place({ ...guaranteed(10), yields: true }), [10, 10, '1.0406']);
   });
 
-  test('get the ways that each cache needs, and record that choice', async () => {
+  test('guaranteed runs get the ways that they need on each cache, and record that choice', async () => {
     const { admit } = cluster(server(NODE_A, 1, [{ ways: 15, wayBytes: 7 * MiB }]), server(NODE_B, 4, [{}]));
     const runs = [await admit(guaranteed(4)), await admit(guaranteed(4))];
     assert.deepEqual(
@@ -193,7 +193,7 @@ describe('guaranteed runs', () => {
     assert.equal((await admit(guaranteed(4))).state, 'queued', 'four small ways are not enough');
   });
 
-  test('wait for a CLOSID, which serves each domain once', async () => {
+  test('guaranteed runs wait for a free CLOSID, each of which serves one partition per domain', async () => {
     const { admit, end, running, orders } = cluster(
       server(NODE_A, 8, [{ partitions: 2 }, { partitions: 2 }]),
     );
@@ -207,7 +207,7 @@ describe('guaranteed runs', () => {
     assert.equal((await admit(UNPROFILED)).state, 'assigned');
   });
 
-  test('wait for a node that enforces partitions if the cluster has one', async () => {
+  test('guaranteed runs wait for a node that enforces partitions, if the cluster has one', async () => {
     const { admit } = cluster(VM, server(NODE_B, 1, [{}]));
     assert.equal((await admit(guaranteed(12))).assignment?.node, NODE_B);
     assert.equal((await admit(guaranteed(12))).state, 'queued');

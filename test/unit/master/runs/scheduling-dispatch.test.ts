@@ -9,7 +9,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { hungry, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
-test('a node is told what more ways than a run has would bring it', async () => {
+test("a dispatch carries the run's predicted slowdowns, so that the node can lend spare ways", async () => {
   const { scheduler, calls } = setUp({ nodes: [notice(NODE_A)] });
   await scheduler.admit(spec('r1', { ways: 3 }));
   const [request] = calls.map((call) => call.request).filter(({ type }) => type === 'dispatch');
@@ -32,7 +32,7 @@ describe('a node that could not start a run', () => {
     return stateStore.run(id)?.assignment?.node;
   };
 
-  test('is left out by it, and by the next runs of that program for five minutes', async () => {
+  test('a node that could not start a program gets no runs of that program for five minutes', async () => {
     const bench = setUp({ nodes: [A, B] });
     const { scheduler, stateStore, clock, hearAll } = bench;
     await scheduler.admit(spec('r1'));
@@ -55,7 +55,7 @@ describe('a node that could not start a run', () => {
     assert.equal(stateStore.run('r5')?.assignment?.node, first);
   });
 
-  test('is named once the program has run elsewhere', async () => {
+  test('a health warning names the failing node once the program has run elsewhere', async () => {
     const bench = setUp({ nodes: [A, B] });
     await bench.scheduler.admit(spec('r1'));
     await fails(bench, 'r1');
@@ -64,7 +64,7 @@ describe('a node that could not start a run', () => {
     assert.match(bench.scheduler.trouble ?? '', /^12D3\S+ can't start python3, and others can: /);
   });
 
-  test('is not to blame when there is no other, or three could not', async () => {
+  test('a run does not move if there is no other node, or if three nodes could not start it', async () => {
     const alone = setUp({ nodes: [A] });
     await alone.scheduler.admit(spec('r1'));
     assert.equal(await fails(alone, 'r1'), null);
@@ -80,7 +80,7 @@ describe('a node that could not start a run', () => {
   });
 });
 
-test('a dispatch tells the memory bandwidth that the run may need, but for a measurement', async () => {
+test('a dispatch carries the expected memory bandwidth, except for a measurement run', async () => {
   const { scheduler, apply, calls } = setUp();
   const point = { ways: 2, seconds: [1], bandwidthBytesPerSecond: 5e6 };
   const profile = { taskId: TASK.id, inputSize: 100, command: 'python3', profiler: 'resctrl' } as const;
@@ -96,10 +96,10 @@ test('a dispatch tells the memory bandwidth that the run may need, but for a mea
   assert.deepEqual(told, [5e6, undefined, undefined]);
 });
 
-describe('a node that lies', () => {
+describe('a node that overstates its capacity', () => {
   const BLACK_HOLE = notice(NODE_A, 64, 1000);
 
-  test('and answers nothing gets no more than some runs, and the others go elsewhere', async () => {
+  test('a node that never responds gets at most 64 runs, and the rest go elsewhere', async () => {
     const { scheduler, answers, dispatched } = setUp({
       queueLimit: 1000,
       nodes: [notice(NODE_B, 64, 1000), { ...BLACK_HOLE, domains: BLACK_HOLE.domains.map(hungry) }],
@@ -109,11 +109,11 @@ describe('a node that lies', () => {
     void Promise.all(Array.from({ length: 100 }, (_, i) => scheduler.admit(spec(`r${i}`, { ways: 1 }))));
     await settled();
     const there = dispatched().filter((run) => run.endsWith(NODE_A)).length;
-    assert.ok(there <= 64, `${there} runs went to the node that answers nothing`);
+    assert.ok(there <= 64, `${there} runs went to the unresponsive node`);
     assert.ok(dispatched().length > there, 'others run');
   });
 
-  test('and refuses all is asked ever more seldom, until it takes one', async () => {
+  test('a node that refuses every run is retried with growing backoff until it accepts one', async () => {
     const { scheduler, answers, clock, dispatched, hearAll } = setUp({ queueLimit: 10 });
     answers.set(NODE_A, (request) =>
       request.type === 'dispatch' ? { type: 'refused', code: 'NO', message: 'no' } : { type: 'ok' },
@@ -137,7 +137,7 @@ describe('a node that lies', () => {
     answers.set(NODE_A, () => ({ type: 'refused', code: 'NO', message: 'no' }));
     await scheduler.admit(spec('next'));
     const again = await tries(3_000);
-    assert.ok(again >= 2, `what it refused long ago counts no more: ${again} tries`);
+    assert.ok(again >= 2, `a success resets the backoff: ${again} tries`);
   });
 });
 
@@ -159,13 +159,13 @@ describe('the secrets of a run', () => {
   const opener: typeof emptyVault.open = (owner, sealed) =>
     succeed(sealed.map((each) => open(KEY, owner, each) ?? assert.fail(`${each.name} is not for ${owner}`)));
 
-  test('go opened to its node, its own before the task has the same name', async () => {
+  test("secrets are dispatched decrypted, and a run's secret overrides the task's of the same name", async () => {
     const { scheduler, handed } = withSecrets(opener);
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     assert.deepEqual(handed(), [[secret('B', 'shared'), secret('A', 'own')]]);
   });
 
-  test('are waited for when this master has not the key yet, and the run is not given up', async () => {
+  test('a dispatch waits for a missing cluster key without using up attempts', async () => {
     let hasKey = false;
     const { scheduler, handed, reconciler, stateStore, clock, answers } = withSecrets((owner, sealed) =>
       hasKey ? opener(owner, sealed) : fail({ code: 'NO_KEY', message: 'not yet' }),
@@ -184,8 +184,8 @@ describe('the secrets of a run', () => {
     reconciler.stop();
   });
 
-  test('that are damaged end the run, with a sentence', async () => {
-    const damaged = { code: 'DAMAGED', message: 'the secret A is damaged: hand it in again' } as const;
+  test('a damaged secret ends the run with an error that names it', async () => {
+    const damaged = { code: 'DAMAGED', message: 'the secret A is damaged: submit it again' } as const;
     const { scheduler, stateStore, clock, handed } = withSecrets(() => fail(damaged));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     await clock.pass(5_000);
@@ -193,7 +193,7 @@ describe('the secrets of a run', () => {
     assert.match(stateStore.run('r')?.error ?? '', /the secret A is damaged/);
   });
 
-  test('sealed under a key that was just replaced are refused with a request to ask again', async () => {
+  test('a run whose secrets are sealed under a replaced key is refused as UNAVAILABLE', async () => {
     const { scheduler, apply } = withSecrets(opener);
     apply({ type: 'cluster-key-put', id: '0'.repeat(32), removals: 0 });
     const refused = await scheduler.admit(spec('r', { secrets: ownSecrets }));
@@ -202,7 +202,7 @@ describe('the secrets of a run', () => {
 });
 
 describe('dispatch', () => {
-  test('a node that refuses loses the run to another one', async () => {
+  test('a run that one node refuses moves to another node', async () => {
     const { scheduler, stateStore, answers, clock, dispatched } = setUp({
       nodes: [notice(NODE_A), notice(NODE_B)],
     });
@@ -222,7 +222,7 @@ describe('dispatch', () => {
     assert.equal(stateStore.run('r')?.assignment?.attempt, 2);
   });
 
-  test('a worker is told of a run that gains nothing from cache', async () => {
+  test('a dispatch marks a cache-insensitive run, and such runs share one way', async () => {
     const { scheduler, calls } = setUp();
     await scheduler.admit(spec('own'));
     await scheduler.admit(spec('shares', { ways: 1, sensitive: false }));
@@ -235,7 +235,7 @@ describe('dispatch', () => {
     assert.equal(scheduler.freeWays(), 16 - 4 - 1, 'four share one way (and here their CPUs are used up)');
   });
 
-  test('a cancelled run is ended on its node', async () => {
+  test('a cancelled run is stopped on its node', async () => {
     const { scheduler, apply, calls } = setUp();
     await scheduler.admit(spec('r'));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });
@@ -244,7 +244,7 @@ describe('dispatch', () => {
   });
 });
 
-test('a node that has less room than it says costs a run none of its attempts', async () => {
+test('a refusal for lack of capacity does not use up an attempt', async () => {
   const { scheduler, stateStore, answers } = setUp();
   answers.set(NODE_A, () => ({ type: 'refused', code: 'FULL', message: 'it can lend 2 ways at most' }));
   await scheduler.admit(spec('r1'));

@@ -4,7 +4,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
-test('a drained node gets no runs, and what a stopping one refuses does not count', async () => {
+test('a drained node gets no runs, and a refusal by a stopping node does not use up an attempt', async () => {
   const { scheduler, stateStore, apply, answers, dispatched } = setUp({
     nodes: [notice(NODE_A), notice(NODE_B)],
   });
@@ -21,7 +21,7 @@ test('a drained node gets no runs, and what a stopping one refuses does not coun
   assert.deepEqual([stateStore.run('r2')?.attempts, stateStore.run('r2')?.excused], [1, 1]);
 });
 
-test('a run for which there are too few ways starts beside those that yield theirs, and its node is told so', async () => {
+test('when ways are scarce, a run starts beside best-effort runs, and the dispatch carries the wanted ways', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i));
   const expected = () => ({ believed: { slowdown, quantiles: [] } });
   const { scheduler, stateStore, clock, calls, apply } = setUp({
@@ -40,7 +40,7 @@ test('a run for which there are too few ways starts beside those that yield thei
   await scheduler.admit(spec('r4', { ways: 8 }));
   clock.advance(0);
   await settled();
-  assert.deepEqual(waysOf(), [8, 8, 5, 8], 'it has what it was promised');
+  assert.deepEqual(waysOf(), [8, 8, 5, 8], 'the guaranteed run gets all its ways');
   await scheduler.admit(spec('r5', yields));
   clock.advance(0);
   await settled();
@@ -52,7 +52,7 @@ test('a run for which there are too few ways starts beside those that yield thei
 });
 
 describe('admission', () => {
-  test('a run with room is placed and dispatched at once', async () => {
+  test('a run is placed and dispatched at once if capacity is free', async () => {
     const { scheduler, dispatched } = setUp();
     const outcome = await scheduler.admit(spec('r'));
     assert.ok(outcome.ok && outcome.value.state === 'assigned');
@@ -60,7 +60,7 @@ describe('admission', () => {
     assert.equal(scheduler.freeWays(), 12);
   });
 
-  test('requests in flight together never get the same ways', async () => {
+  test('concurrent requests never get the same ways', async () => {
     const { scheduler, stateStore } = setUp();
     await Promise.all(['a', 'b', 'c'].map((id) => scheduler.admit(spec(id, { ways: 8 }))));
     assert.deepEqual(
@@ -69,7 +69,7 @@ describe('admission', () => {
     );
   });
 
-  test('what waits starts when ways come free, without being asked again', async () => {
+  test('a queued run starts as soon as ways become free', async () => {
     const { scheduler, stateStore, apply, clock, dispatched } = setUp();
     await scheduler.admit(spec('a', { ways: 16 }));
     await scheduler.admit(spec('b', { ways: 16 }));
@@ -81,7 +81,7 @@ describe('admission', () => {
     assert.deepEqual(dispatched(), [`a@${NODE_A}`, `b@${NODE_A}`]);
   });
 
-  test('a run that is measured in a partition starts once its domain is empty, and is alone then', async () => {
+  test('a resctrl measurement starts once its domain is empty, and then has it to itself', async () => {
     const { scheduler, stateStore, apply, clock, hearAll } = setUp();
     const measure = { profiler: 'resctrl', ways: 2, wayBytes: 1 } as const;
     const pinnedTo = { node: NODE_A, domain: 0 };
@@ -106,7 +106,7 @@ describe('admission', () => {
     assert.deepEqual(states(), ['succeeded', 'succeeded', 'assigned']);
   });
 
-  test('a full queue refuses, and nothing is changed', async () => {
+  test('a full queue refuses a run without creating it', async () => {
     const { scheduler, stateStore } = setUp({ queueLimit: 1 });
     await scheduler.admit(spec('a', { ways: 16 }));
     await scheduler.admit(spec('b', { ways: 16 }));
@@ -117,7 +117,7 @@ describe('admission', () => {
     assert.equal(stateStore.run('c'), undefined);
   });
 
-  test('a node that is not heard gets nothing', async () => {
+  test('an unresponsive node gets no runs', async () => {
     const { scheduler, stateStore, clock } = setUp();
     clock.advance(6_000);
     await scheduler.admit(spec('r'));
@@ -125,7 +125,7 @@ describe('admission', () => {
   });
 });
 
-test('a run that waits starts with as many ways as it needs, though it would have been given more', async () => {
+test('a queued run starts with the ways that it needs, even if it would have been given more', async () => {
   const { scheduler, stateStore, apply, clock, calls } = setUp();
   const choice = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05, model: 'm', modelVersion: null };
   const wanting = (needed: number, ways: number) => ({ ways, choice: { ...choice, needed, ways } });
@@ -144,7 +144,7 @@ test('a run that waits starts with as many ways as it needs, though it would hav
   assert.equal(scheduler.freeWays(), 0);
 });
 
-test('as many runs start at once as there is room for', async () => {
+test('one placement pass starts every queued run that fits', async () => {
   const { scheduler, stateStore, apply, clock } = setUp({ nodes: [notice(NODE_A, 64, 64)], queueLimit: 100 });
   await scheduler.admit(spec('first', { ways: 64 }));
   for (let index = 0; index < 60; index += 1) await scheduler.admit(spec(`r${index}`, { ways: 1 }));

@@ -34,7 +34,7 @@ describe('memory and CPUs that a run needs', () => {
   const states = ({ stateStore }: ReturnType<typeof setUp>, ...ids: string[]) =>
     ids.map((id) => stateStore.run(id)?.assignment?.node ?? stateStore.run(id)?.state);
 
-  test('are kept for it until it is over, and the others have the rest', async () => {
+  test("a run's memory is reserved until it finishes, and other runs get the rest", async () => {
     const bench = setUp({ nodes: [told(NODE_A)] });
     const { scheduler, apply, clock } = bench;
     const memory = (id: string, gib: number) =>
@@ -49,14 +49,14 @@ describe('memory and CPUs that a run needs', () => {
     assert.deepEqual(states(bench, 'r2'), [NODE_A]);
   });
 
-  test('count against those who ask for nothing, too', async () => {
+  test('reserved CPUs also limit runs that request nothing', async () => {
     const bench = setUp({ nodes: [told(NODE_A)] });
     await bench.scheduler.admit(spec('r1', { ways: 1, needs: { cpus: 3 } }));
     for (const id of ['r2', 'r3']) await bench.scheduler.admit(spec(id, { ways: 1 }));
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, NODE_A, 'queued']);
   });
 
-  test('are looked for where a run may have so much', async () => {
+  test('a run is placed only on nodes whose per-run memory limit allows it', async () => {
     const bench = setUp({ nodes: [told(NODE_A, { mostMemoryBytes: 2 * GIB }), told(NODE_B)] });
     for (const id of ['r1', 'r2', 'r3'])
       await bench.scheduler.admit(spec(id, { ways: 1, needs: { memoryBytes: 4 * GIB } }));
@@ -66,7 +66,7 @@ describe('memory and CPUs that a run needs', () => {
     assert.match(waits?.why ?? '', /no node .* could give it a CPU and 20 GiB of memory/);
   });
 
-  test('come to a run that waits for long, though small ones go on', async () => {
+  test('a large run eventually starts although small runs keep arriving', async () => {
     const bench = setUp({ nodes: [told(NODE_A)], queueLimit: 100 });
     const { scheduler, apply, clock, hearAll } = bench;
     for (const id of ['s1', 's2', 's3', 's4']) await scheduler.admit(spec(id, { ways: 1 }));
@@ -83,7 +83,7 @@ describe('memory and CPUs that a run needs', () => {
   });
 });
 
-describe('of the nodes that have room', () => {
+describe('choosing among nodes with capacity', () => {
   function twoNodes() {
     const bench = setUp({
       nodes: [
@@ -115,22 +115,22 @@ describe('of the nodes that have room', () => {
     return { ...bench, place, take };
   }
 
-  test('a run takes the one with most of the labels that it prefers, and waits for none', async () => {
+  test('a run goes to the node with most of its preferred labels, but does not wait for one', async () => {
     assert.equal(await twoNodes().place(5, { prefers: ['a'], spread: true }), 'aaaab');
     assert.equal(await twoNodes().place(9, { prefers: ['a', 'b', 'ssd'] }), 'bbbbaaaa-');
   });
 
-  test('runs that are spread take the one with the fewest of them, and others fill one first', async () => {
+  test('spread runs go to the node with the fewest of them, while other runs fill one node first', async () => {
     assert.match(await twoNodes().place(4, {}), /aaaa|bbbb/);
     assert.match(await twoNodes().place(6, { spread: true }), /^(ab|ba){3}$/);
     const { place, apply } = twoNodes();
     await place(3, { spread: true, prefers: ['a'] });
     await place(2, { spread: true, prefers: ['b'] });
     for (const id of ['r1', 'r2', 'r3']) apply(finish(id));
-    assert.equal(await place(2, { spread: true }), 'aa', 'those that are over do not count');
+    assert.equal(await place(2, { spread: true }), 'aa', 'finished runs do not count');
   });
 
-  test('one that has slowed down is filled last, and tried again after five minutes', async () => {
+  test('a node that has slowed down is filled last, and is tried again after five minutes', async () => {
     const { take, place, clock, hearAll } = twoNodes();
     await take(...Array<number>(16).fill(1));
     assert.equal(await take(5, 5, 1, 5, 5, 5, 5, 1), 'aaaaaaab');
@@ -140,7 +140,7 @@ describe('of the nodes that have room', () => {
     assert.equal(await place(5, {}), 'bbbba');
   });
 
-  test('none has slowed down for some milliseconds more', async () => {
+  test('a slowdown of a few milliseconds does not mark a node as slow', async () => {
     const times = [...Array<number>(16).fill(0.002), ...Array<number>(6).fill(0.05)];
     assert.doesNotMatch(await twoNodes().take(...times), /b/);
   });
@@ -165,10 +165,10 @@ function named(...changes: readonly Partial<CapacityNotice>[]) {
   return { ...bench, nodes, place };
 }
 
-describe('why a run has its node', () => {
+describe('placement reasons', () => {
   const having = (ways: number, cpus = 4) => ({ domains: notice(NODE_A, ways, cpus).domains });
 
-  test('tells what each of the others lacked', async () => {
+  test('the placement reason says what each other node lacked', async () => {
     const { place } = named(having(8), {}, having(16, 1), { takesRuns: false }, { memoryBytes: 1 }, {});
     await place({ requires: ['b'], ways: 14 });
     assert.equal(
@@ -185,22 +185,22 @@ describe('why a run has its node', () => {
     ]);
   });
 
-  test('tells what spoke against those with room', async () => {
+  test('the placement reason says why other nodes with capacity were not chosen', async () => {
     const { place } = named({}, {});
     assert.match(await place(), /; . also had capacity$/);
     assert.match(await place({ prefers: ['a'], spread: true }), /; b lacked a label that it prefers$/);
     assert.match(await place({ spread: true }), /; a had more runs of its task$/);
   });
 
-  test('is short however many there are', async () => {
+  test('the placement reason stays short in a large cluster', async () => {
     assert.match(await named(...Array(20).fill({})).place(), /; 13 other nodes not recorded$/);
   });
 });
 
-describe('a node that says that it lacks an interpreter', () => {
+describe('a node that reports a missing interpreter', () => {
   const ruby = { command: 'ruby -w', ways: 16 };
 
-  test('gets none of its runs until it has it, and others meanwhile', async () => {
+  test('a node without an interpreter gets only other runs until it reports that interpreter', async () => {
     const { place, scheduler, apply, statusCache, nodes, stateStore } = named(
       {},
       { missingInterpreters: ['ruby'] },
@@ -218,7 +218,7 @@ describe('a node that says that it lacks an interpreter', () => {
     assert.deepEqual([stateStore.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
   });
 
-  test('is no trouble once it is removed', async () => {
+  test('the warning about a missing interpreter ends when the node is removed', async () => {
     const { place, scheduler, apply } = named({}, { missingInterpreters: ['ruby'] });
     await place(ruby);
     apply(finish('r1'));
@@ -227,13 +227,13 @@ describe('a node that says that it lacks an interpreter', () => {
     assert.equal(scheduler.trouble, null);
   });
 
-  test('gets those that can go nowhere else: they fail there and say why, rather than wait for ever', async () => {
+  test('a run with no other node goes to one that lacks its interpreter, to fail rather than wait forever', async () => {
     const { place } = named({}, { missingInterpreters: ['ruby'] });
     assert.match(await place({ ...ruby, requires: ['b'] }), /^b had capacity/);
   });
 });
 
-test('runs that move much memory with their ways go apart, and others fill one node first', async () => {
+test('runs with high memory traffic are spread, while other runs fill one node first', async () => {
   const { place, apply } = named({}, {});
   const points = [
     { ways: 1, seconds: [2], bandwidthBytesPerSecond: 8e9 },
@@ -248,7 +248,7 @@ test('runs that move much memory with their ways go apart, and others fill one n
   assert.equal(await place(), 'a had capacity for it; b had more memory traffic');
 });
 
-test('a run that wants more ways than a domain has starts as soon as that is empty', async () => {
+test('a run that wants more ways than a domain has starts as soon as the domain is empty', async () => {
   const { scheduler, stateStore, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 16 }));
   apply(finish('r1'));
@@ -256,7 +256,7 @@ test('a run that wants more ways than a domain has starts as soon as that is emp
   assert.equal(stateStore.run('r2')?.assignment?.ways, 8);
 });
 
-test('of several that would share only so many start as there are CPUs, and are told that they share', async () => {
+test('best-effort runs that share ways are limited by the CPUs, and their placement reason says so', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
   const { scheduler, stateStore, apply } = setUp({
     nodes: [{ ...notice(NODE_A, 16, 2) }],

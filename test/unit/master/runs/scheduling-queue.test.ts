@@ -6,7 +6,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
-describe('what a run says of when it starts', () => {
+describe('deadlines and wait reasons', () => {
   const told = notice(NODE_A);
   const put = (name: string, limits: Partial<TenantLimits>) =>
     ({
@@ -14,7 +14,7 @@ describe('what a run says of when it starts', () => {
       tenant: { name, weight: 1, limits: { ...NO_LIMITS, ...limits }, createdAtMs: 1 },
     }) as const;
 
-  test('ends its wait in time, and shortens its time limit', async () => {
+  test("a deadline ends a run's wait in the queue, and shortens its time limit", async () => {
     const { scheduler, stateStore, clock, calls, hearAll } = setUp({ nodes: [told] });
     const now = clock.nowMs();
     await scheduler.admit(spec('first', { ways: 16, finishByMs: now + 2_000, timeLimitMs: 60_000 }));
@@ -35,7 +35,7 @@ describe('what a run says of when it starts', () => {
     assert.deepEqual(states(), ['timed_out', 'timed_out']);
   });
 
-  test('and what it waits for is told', async () => {
+  test('a queued run reports its position and what it waits for', async () => {
     const { scheduler, stateStore, apply } = setUp({ nodes: [told], queueLimit: 100 });
     apply(put('a', { runs: 1, queued: 2 }));
     await scheduler.admit(spec('a1', { tenant: 'a', ways: 10 }));
@@ -66,11 +66,11 @@ describe('what a run says of when it starts', () => {
   });
 });
 
-describe('a run after another', () => {
+describe('runs with parents', () => {
   const told = [notice(NODE_A)];
   const after = (runId: string, succeeded = true) => ({ ways: 1, after: { runId, succeeded } });
 
-  test('starts once that one has succeeded, also under the next master', async () => {
+  test('a run starts once its parent has succeeded, also under a new master', async () => {
     const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
@@ -94,10 +94,10 @@ describe('a run after another', () => {
     await scheduler.admit(spec('late', after('first')));
     clock.advance(1);
     await settled();
-    assert.equal(stateStore.run('late')?.state, 'assigned', 'it is over already');
+    assert.equal(stateStore.run('late')?.state, 'assigned', 'the parent has already finished');
   });
 
-  test('or after several starts when the last is over, and is cancelled by the first that fails', async () => {
+  test('a run with several parents starts after the last, and is cancelled by the first failure', async () => {
     const nodes = told;
     const { scheduler, stateStore, apply, clock } = setUp({ nodes });
     const afterAll = (others: string[], succeeded = true) => ({
@@ -123,11 +123,15 @@ describe('a run after another', () => {
       'run b and 1 more have to finish first',
     );
     assert.deepEqual(await end('c', 'failed'), ['queued', 'cancelled', 'queued', 2]);
-    assert.deepEqual(stateStore.run('abc')?.spec.after?.others, [], 'runs that are over keep no long lists');
+    assert.deepEqual(
+      stateStore.run('abc')?.spec.after?.others,
+      [],
+      'a finished run drops its list of parents',
+    );
     assert.deepEqual(await end('b', 'succeeded'), ['assigned', 'cancelled', 'assigned', 0]);
   });
 
-  test('is cancelled with all that follow it when that one fails, unless any end will do', async () => {
+  test('a failed parent cancels all its descendants, except those that accept any outcome', async () => {
     const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
@@ -144,7 +148,7 @@ describe('a run after another', () => {
   });
 });
 
-test('whoever finds the queue full is told to come back when a hundredth of it has gone', async () => {
+test('the Retry-After of a full queue is the time for one hundredth of it to drain', async () => {
   const { scheduler, apply, clock, hearAll } = setUp({ queueLimit: 100 });
   const admit = (id: string) => scheduler.admit(spec(id, { ways: 16, createdAtMs: clock.nowMs() }));
   for (let index = 0; index <= 100; index += 1) await admit(`r${index}`);
@@ -160,7 +164,7 @@ test('whoever finds the queue full is told to come back when a hundredth of it h
   assert.equal(refused.error.retryAfterSeconds, 4);
 });
 
-describe('a function that may have so many runs at a time', () => {
+describe("a function's concurrency limit", () => {
   const limit = (maxRunning: number | null) => ({ type: 'task-limit', taskId: TASK.id, maxRunning }) as const;
   const bench = () => {
     const all = setUp({ nodes: [{ ...notice(NODE_A, 16, 16) }], queueLimit: 100 });
@@ -175,7 +179,7 @@ describe('a function that may have so many runs at a time', () => {
     return { ...all, admit, running };
   };
 
-  test('has no more, and what waits for it says so and holds up nobody', async () => {
+  test("runs beyond a function's concurrency limit wait, report why, and do not block other functions", async () => {
     const { scheduler, stateStore, apply, clock, admit, running } = bench();
     apply(limit(2));
     await admit('a', 'b', 'c', 'd');
@@ -191,7 +195,7 @@ describe('a function that may have so many runs at a time', () => {
     assert.deepEqual(running(), ['b', 'urgent', 'free']);
   });
 
-  test('has others at once when the limit is raised, also by a version that came after them', async () => {
+  test('raising a concurrency limit starts queued runs at once, even through a newer version', async () => {
     const { apply, clock, admit, running } = bench();
     await admit('a', 'b');
     apply(limit(1));
@@ -208,7 +212,7 @@ describe('a function that may have so many runs at a time', () => {
     assert.deepEqual(running(), ['b', 'c', 'd']);
   });
 
-  test('has as many under the next master', async () => {
+  test('a concurrency limit still applies under a new master', async () => {
     const { apply, clock, scheduler, running } = bench();
     scheduler.stop();
     apply(limit(1));
@@ -221,11 +225,11 @@ describe('a function that may have so many runs at a time', () => {
   });
 });
 
-describe('a tenant that hands in more than there is room for', () => {
+describe('a tenant that floods the queue', () => {
   const told = notice(NODE_A);
   const tenant = { weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
 
-  test('leaves a part of the queue to others', async () => {
+  test('one tenant cannot fill the whole queue', async () => {
     const { scheduler, apply, stateStore } = setUp({ nodes: [told], queueLimit: 8 });
     for (const name of ['a', 'b']) apply({ type: 'tenant-put', tenant: { name, ...tenant } });
     await scheduler.admit(spec('first', { ways: 16 }));
@@ -242,7 +246,7 @@ describe('a tenant that hands in more than there is room for', () => {
   });
 });
 
-test('runs that are on their way into the queue count for their tenant until the tables have them', () => {
+test('proposed runs count for their tenant until they are committed', () => {
   const pending = new PendingPlacements();
   for (const [id, tenant] of [
     ['r1', 'a'],
@@ -255,7 +259,7 @@ test('runs that are on their way into the queue count for their tenant until the
   assert.deepEqual([pending.within('a'), pending.within('b')], [0, 1]);
 });
 
-test('who waits is told when its turn comes, by the pace of those before it, unless no node would do', async () => {
+test('a queued run gets a wait estimate from the recent start rate, unless no node could run it', async () => {
   const { scheduler, stateStore, apply, clock, hearAll } = setUp({
     nodes: [notice(NODE_A)],
   });

@@ -33,7 +33,7 @@ describe('reconciliation', () => {
     assert.match(stateStore.run('r')?.error ?? '', /no longer has it/);
   });
 
-  test('a run that an earlier master assigned and never brought is brought by the next', async () => {
+  test('a new master dispatches a run that its predecessor assigned but never sent', async () => {
     const { apply, reconciler, answers, dispatched } = setUp();
     answers.set(NODE_A, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
     const assignment = { node: NODE_A, domain: 0, ways: 4, term: 0, attempt: 1, atMs: 1 };
@@ -43,7 +43,7 @@ describe('reconciliation', () => {
     assert.deepEqual(dispatched(), [`r@${NODE_A}`]);
   });
 
-  test('an answer counts for nothing once this master is deposed, though its node may lead again', async () => {
+  test('a deposed master ignores the rest of a reconciliation response', async () => {
     const { apply, reconciler, answers, calls, stateStore } = setUp();
     const assignment = { node: NODE_A, domain: 0, ways: 4, term: 0, attempt: 1, atMs: 1 };
     for (const id of ['a', 'b']) apply({ type: 'run-create', spec: spec(id), assignment });
@@ -61,7 +61,7 @@ describe('reconciliation', () => {
     assert.equal(stateStore.run('b')?.state, 'running');
   });
 
-  test('an attempt that nobody wants is ended; one that runs as it should is left alone', async () => {
+  test('an unknown attempt is cancelled, and a current one keeps running', async () => {
     const { scheduler, reconciler, answers, calls, stateStore } = setUp();
     answers.set(NODE_A, (request) =>
       request.type === 'held' ? held([attempt('r', 1), attempt('ghost', 3)]) : { type: 'ok' },
@@ -78,7 +78,7 @@ describe('reconciliation', () => {
     assert.equal(stateStore.run('r')?.state, 'assigned');
   });
 
-  test('a node keeps its runs through a short silence and loses them in a long one', async () => {
+  test('a node keeps its runs through a short outage and loses them in a long one', async () => {
     const { scheduler, reconciler, answers, stateStore, clock, hearAll } = setUp();
     await scheduler.admit(spec('r'));
     await settled();
@@ -99,7 +99,7 @@ describe('reconciliation', () => {
   });
 });
 
-test('what the master knows of free ways is what a look at all runs gives, whatever became of them', async () => {
+test('the incrementally counted free ways always equal a full recount', async () => {
   const nodes = [notice(NODE_A), notice(NODE_B, 12, 3)];
   const step = fc.record({
     what: fc.constantFrom('admit', 'admit', 'admit', 'finish', 'finish', 'requeue', 'cancel', 'drain'),
@@ -142,7 +142,7 @@ test('what the master knows of free ways is what a look at all runs gives, whate
   );
 });
 
-test('a run whose program failed is tried again, each time later, and then has failed', async () => {
+test('a failed program is retried with growing delays until its retries are used up', async () => {
   const { scheduler, stateStore, apply, clock, hearAll } = setUp({
     nodes: [notice(NODE_A)],
   });
@@ -176,10 +176,10 @@ test('a run whose program failed is tried again, each time later, and then has f
   assert.deepEqual([stateStore.run('r')?.state, stateStore.run('r')?.retried], ['failed', 2]);
   await scheduler.admit(spec('other', { retry }));
   apply({ ...finish('other', 1, 1, { exitStatus: 1 }), state: 'failed', error: 'it failed' });
-  assert.equal(stateStore.run('other')?.state, 'failed', 'for other reasons it is not');
+  assert.equal(stateStore.run('other')?.state, 'failed', 'other exit statuses are not retried');
 });
 
-test('of many members a hundred a second are asked what they hold, each in its turn', async () => {
+test('a large cluster is polled round-robin, a hundred members per second', async () => {
   const nameOf = (at: number): string =>
     String(at).replace(/\d/g, (digit) => 'ABCDEFGHJK'[Number(digit)] ?? '');
   const nodes = Array.from({ length: 250 }, (_, at) => notice(peerId(nameOf(at))));
@@ -187,7 +187,7 @@ test('of many members a hundred a second are asked what they hold, each in its t
   const asked = (): readonly string[] =>
     calls.splice(0).flatMap(({ to, request }) => (request.type === 'held' ? [to] : []));
   reconciler.start();
-  assert.equal(asked().length, 250, 'a new master asks all');
+  assert.equal(asked().length, 250, 'a new master polls every member');
   const later: string[] = [];
   for (let second = 0; second < 3; second += 1) {
     await settled();

@@ -76,8 +76,8 @@ async function setUp(
   return { stateStore, apply, scheduler, pass, hear, clock, calls, cancelled };
 }
 
-describe('a second attempt', () => {
-  test('is made on another node once a run takes three times as long as is usual, and the loser is ended', async () => {
+describe('a speculative attempt', () => {
+  test('a speculative attempt starts on another node at three times the usual duration, and the loser is stopped', async () => {
     const { stateStore, apply, pass, calls, cancelled } = await setUp();
     await pass(3 * SECONDS - 1);
     assert.equal(stateStore.run('r')?.rival, undefined);
@@ -88,18 +88,18 @@ describe('a second attempt', () => {
     const sent = calls.map(({ to, request }) => request.type === 'dispatch' && [request.dispatch.runId, to]);
     assert.deepEqual(sent.slice(1), [['s1', B]]);
     await pass(60);
-    assert.equal(stateStore.run('s2'), undefined, 'there is one');
+    assert.equal(stateStore.run('s2'), undefined, 'a run gets only one speculative attempt');
     apply({ ...finish('r'), rival: 's1' });
     assert.deepEqual(cancelled(), [`r@${A}`]);
   });
 
-  test('is made elsewhere also if it would fit best beside the first', async () => {
+  test('a speculative attempt avoids the original node even if that is the best fit', async () => {
     const { stateStore, pass } = await setUp({ asked: { race: true, ways: 1 } });
     await pass(3 * SECONDS);
     assert.equal(stateStore.run('r')?.rival?.node, B);
   });
 
-  test('is ended on its node when the first ends the run, and its place is free again', async () => {
+  test('a speculative attempt is stopped and frees its capacity when the original finishes', async () => {
     const { stateStore, apply, scheduler, pass, hear, clock, cancelled } = await setUp();
     await pass(3 * SECONDS);
     apply(finish('r'));
@@ -113,7 +113,7 @@ describe('a second attempt', () => {
     );
   });
 
-  test('waits for a place that nobody else wants', async () => {
+  test('a speculative attempt waits for capacity that no queued run needs', async () => {
     const { stateStore, apply, scheduler, pass } = await setUp();
     for (const id of ['other', 'waits']) await scheduler.admit(spec(id));
     await pass(3 * SECONDS);
@@ -127,11 +127,11 @@ describe('a second attempt', () => {
   });
 
   for (const [why, options] of [
-    ['unasked', { asked: {} }],
-    ['of what nobody knows how long it takes', { asked: { race: true, inputSize: 1_000_000 } }],
+    ['without opt-in', { asked: {} }],
+    ['if the usual duration is unknown', { asked: { race: true, inputSize: 1_000_000 } }],
     ['on the same node', { nodes: [A], asked: { race: true, ways: 1 } }],
   ] as const)
-    test(`is not made ${why}`, async () => {
+    test(`no speculative attempt starts ${why}`, async () => {
       const { stateStore, scheduler, pass } = await setUp(options);
       const free = scheduler.domains().find(({ node }) => node === A)?.freeWays;
       await pass(100);
@@ -140,7 +140,7 @@ describe('a second attempt', () => {
     });
 });
 
-test('what is usual is what runs of that size took lately, else of the next larger one that is known', () => {
+test('the usual duration comes from recent runs of that size, or else of the next larger known size', () => {
   const timesOf = (...all: readonly number[]) =>
     all.map((seconds) => ({ seconds, ways: 1, llc: LLC, enforcement: 'unenforced' as const, atMs: 1 }));
   const ofSize = (inputSize: number, ...all: readonly number[]) => ({
@@ -160,7 +160,7 @@ test('what is usual is what runs of that size took lately, else of the next larg
     [10, 5, 11, 101].map((size) => ask(size)),
     [2, 2, 60, null],
   );
-  assert.equal(ask(11, 'wallclock'), 8, 'a benchmark in real time tells it too, with the fewest ways');
+  assert.equal(ask(11, 'wallclock'), 8, 'a wallclock benchmark counts too, at its fewest ways');
   assert.equal(ask(10, 'wallclock', 'other'), null);
   const slower = ofSize(10, ...Array(40).fill(1), ...Array(10).fill(5));
   assert.equal(usualSeconds({ command: 'c', inputSize: 10 }, [slower], []), 5);

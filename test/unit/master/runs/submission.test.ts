@@ -25,7 +25,7 @@ test('a command comes from the extension, from the #! line, or is the compiled p
   assert.equal(shebang('#!\n'), null);
 });
 
-test('a script that its interpreter could not read is found out', () => {
+test('a script with an encoding or line ending that its interpreter cannot read is detected', () => {
   const flaw = (text: string | Buffer, command: string | null = null): string | null =>
     flawOf('a', Buffer.from(text), command);
   assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le')) ?? '', /UTF-16.* save a as UTF-8/);
@@ -43,7 +43,7 @@ test('a script that its interpreter could not read is found out', () => {
   assert.equal(flaw('PK\0\r\n', 'sh'), null, 'an archive');
 });
 
-test('the input size is what the parameters say, else their bytes', () => {
+test('the input size is the input_size parameter, or else the size of the parameters in bytes', () => {
   assert.equal(inputSizeOf('{"input_size":12}'), 12);
   assert.equal(inputSizeOf('{"input_size": "12"}'), 12);
   for (const size of ['-1', '0.5', '1e300', '9007199254740993', '"x"', '""', 'null', '[1]'])

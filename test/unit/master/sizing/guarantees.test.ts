@@ -18,7 +18,7 @@ const withDomain = (changes: object) => {
   return [{ ...node, domains: node.domains.map((domain) => ({ ...domain, ...changes })) }];
 };
 
-test('each partitioned domain with blocks gets one record, which holds ways but no CPU or memory', async () => {
+test('each partitioned domain with blocks gets one guarantee record, which holds ways but no CPU or memory', async () => {
   const plain = peerId('plain');
   const { deploy, addBlock, pass, records, scheduler, cost } = guaranteed([
     enforcing(),
@@ -55,7 +55,7 @@ test('a function needs a target and a curve, and its guarantee drains with its l
   );
 });
 
-test('a target that the system reserve puts out of reach gets no record', async () => {
+test('a target that the system reserve makes unreachable gets no guarantee', async () => {
   const masks = { reserve: 0xc000, foreign: 0, io: 0, pool: 0 };
   const steep = (_: number, ways: number) => Array.from({ length: ways }, (_, at) => 1.06 ** (ways - 1 - at));
   const { deploy, ways, cost } = guaranteed(withDomain({ freeWays: 14, masks }), steep);
@@ -66,7 +66,7 @@ test('a target that the system reserve puts out of reach gets no record', async 
   assert.deepEqual([ways(tight), cost(tight), ways(loose)], [[], [1], [13]]);
 });
 
-test('it reclaims ways from best-effort runs without a free CPU, but never promises them twice', async () => {
+test('a guarantee reclaims ways from best-effort runs without a free CPU, but never overbooks them', async () => {
   const { deploy, ways, scheduler, cost } = guaranteed([enforcing(NODE_A, 2)]);
   for (const id of ['a', 'b']) await scheduler.admit(spec(id, { ways: 8, yields: true }));
   const tasks = [
@@ -108,7 +108,7 @@ test("a tenant's way limit caps growth, and a lowered limit or a spent quota wit
   assert.deepEqual(ways(task), []);
 });
 
-test('it follows peaks of the input size, and commits no change while they recur', async () => {
+test('a guarantee follows peaks of the input size, and commits no change while they recur', async () => {
   const { deploy, ways, report, pass, commits } = guaranteed();
   const task = await deploy('f');
   const call = (size: number) => report(task, 0.01, samples(1, 5, { enforcement: 'emulated' }, size));
@@ -195,21 +195,21 @@ async function corrected(windows: readonly ((ways: number) => number)[], cache =
 }
 const needing = (needed: number) => (ways: number) => (ways < needed ? 120 : 100);
 
-test('room to spare gives ways back, and the step that hurts is undone', async () => {
+test('a guarantee with slack gives ways back, and undoes the step that misses the target', async () => {
   assert.deepEqual(await corrected(Array(5).fill(needing(3))), [3, 2, 3, 3, 3]);
 });
 
-test('a miss gains ways until the target is met', async () => {
+test('a guarantee that misses its target gains ways until it is met', async () => {
   const windows = [needing(4), needing(4), ...Array(4).fill(needing(6))];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 6, 6]);
 });
 
-test('ways that do not help against a miss are returned', async () => {
+test('added ways are returned if they do not speed up the calls', async () => {
   const windows = [needing(4), needing(4), ...Array(6).fill(() => 150)];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 7, 4, 4, 4]);
 });
 
-test('emulated, shared and stale calls correct nothing', async () => {
+test('emulated, shared and stale calls do not correct a guarantee', async () => {
   for (const cache of [{ enforcement: 'emulated' }, { enforcement: 'shared' }, { ways: 9 }])
     assert.deepEqual(await corrected(Array(2).fill(needing(1)), cache), [4, 4]);
 });

@@ -29,31 +29,31 @@ function alone(changes: Partial<RunResult>, isKnown = true) {
   );
 }
 
-describe('the receipt of a run', () => {
-  test('in a partition follows from the ways that it had, spare ones too', () => {
+describe('the slowdown estimate of a run', () => {
+  test('the estimate for a partitioned run uses the ways that it had, including spare ones', () => {
     assert.deepEqual(alone({ enforcement: 'enforced', neighbours: 0 }), [4, 6, 8]);
     assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 3 }), [6, 8, 10]);
     assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 0 }), [4, 6, 12]);
   });
 
-  test('among others has a band from one way to all', () => {
+  test('the estimate for a run that shared the cache ranges from one way to all', () => {
     assert.deepEqual(alone({ enforcement: 'shared' }), [2, 6, 12]);
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 3 }), [2, 3, 12]);
   });
 
-  test('that had the whole cache is its own time, even without a curve', () => {
+  test('the estimate for a run with the whole cache is its own duration, even without a curve', () => {
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 0 }, false), [12, 12, 12]);
   });
 
-  test('by a simulated curve leaves the time as it is in which it had no CPU', () => {
+  test('a simulated curve scales only the CPU time of a run', () => {
     const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
     const simulated = { ...BELIEVED, calibration: { price: 1, aim: 0.5, runs: 0 } };
     assert.equal(receiptOf(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds, 10);
   });
 
-  test('is not made up', () => {
+  test('there is no estimate without a curve, without the neighbour count, or for an unsuccessful run', () => {
     assert.equal(alone({ enforcement: 'enforced' }, false), null);
-    assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not tell who else was there');
+    assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not report the neighbours');
     assert.equal(
       receiptOf({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => BELIEVED),
       null,

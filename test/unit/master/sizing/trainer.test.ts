@@ -85,9 +85,9 @@ function setUp() {
   return { stateStore, apply, clock, host, steps, state, trainer, measure, pass };
 }
 
-describe('when it is time', () => {
+describe('when training is due', () => {
   const rule = TRAINING_RULE;
-  test('four tasks more, or a fifth more points, and five minutes later', () => {
+  test('training is due after four more tasks or 20 % more points, and at most every five minutes', () => {
     const now = { tasks: 4, points: 8 };
     assert.ok(isTimeToTrain(now, null, Number.POSITIVE_INFINITY, rule));
     assert.ok(!isTimeToTrain({ ...now, tasks: 3 }, null, Number.POSITIVE_INFINITY, rule));
@@ -97,7 +97,7 @@ describe('when it is time', () => {
     assert.ok(!isTimeToTrain({ tasks: 4, points: 9 }, now, 300_000, rule));
   });
 
-  test('points are different ones, of curves that see the cache at two numbers of ways', () => {
+  test('only distinct points of cache-aware curves with two way counts are training data', () => {
     assert.equal(cachePoints([profile('t')], []), 2);
     assert.equal(cachePoints([profile('t', { profiler: 'wallclock' })], []), 0);
     assert.equal(cachePoints([profile('t', { points: [{ ways: 1, seconds: [1, 1, 1] }] })], []), 0);
@@ -117,7 +117,7 @@ describe('when it is time', () => {
 });
 
 describe('training', () => {
-  test('begins by itself with the fourth task; what is better becomes the next version, stored before it is committed', async () => {
+  test('training starts with the fourth task, and a better model is stored before it is committed', async () => {
     const { measure, pass, host, steps, stateStore, trainer } = setUp();
     measure(3);
     await pass(MINUTE);
@@ -150,7 +150,7 @@ describe('training', () => {
     assert.equal(trainer.view().running, null);
   });
 
-  test('what is no better is dropped, with both scores; then it waits for more evidence, and five minutes', async () => {
+  test('a model that is no better is dropped, and the next training waits for new data and five minutes', async () => {
     const { measure, pass, host, steps, stateStore, apply } = setUp();
     host.onTrain = async () => succeed(trained('worse', { after: score(1) }));
     measure(4);
@@ -162,7 +162,7 @@ describe('training', () => {
       [1, 1],
     );
     await pass(20 * MINUTE);
-    assert.equal(host.requests.length, 1, 'nothing new has come in');
+    assert.equal(host.requests.length, 1, 'there is no new data');
     apply({ type: 'profile-put', profile: profile('t0', { inputSize: 2 }) });
     await pass(15_000);
     assert.equal(host.requests.length, 2);
@@ -173,7 +173,7 @@ describe('training', () => {
     assert.equal(host.requests.length, 3);
   });
 
-  test('by request, whatever is known; one at a time', async () => {
+  test('training on request needs two tasks, and only one training runs at a time', async () => {
     const { measure, pass, host, trainer } = setUp();
     const refused = await trainer.train();
     assert.ok(!refused.ok && refused.error.code === 'CONFLICT');
@@ -194,7 +194,7 @@ describe('training', () => {
     assert.equal(trainer.view().running, null);
   });
 
-  test('is aborted with the mastership, and nothing is proposed', async () => {
+  test('training is aborted when the master stops, and nothing is proposed', async () => {
     const { measure, pass, host, trainer, steps, clock } = setUp();
     let signal: AbortSignal | null = null;
     host.onTrain = (_request, given) => {
@@ -213,7 +213,7 @@ describe('training', () => {
     assert.deepEqual(clock.pending(), []);
   });
 
-  test('weights that lie on no majority, scores that are none, a version chosen meanwhile: nothing comes of it', async () => {
+  test('no version is created after failed replication, invalid scores or a concurrent model change', async () => {
     const { measure, pass, host, trainer, steps, state, apply, stateStore } = setUp();
     measure(4);
     state.replicated = false;

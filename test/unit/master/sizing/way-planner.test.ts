@@ -106,7 +106,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
 
 const question = { command: null, inputSize: 100, maxSlowdown: null };
 
-test('a function that was only timed gets no more than an equal share, whatever the model makes of its time', () => {
+test("a function that was only timed gets an equal share, regardless of the model's prediction", () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => (index < 8 ? 2 : 1));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -138,7 +138,7 @@ test('only a guarantee allows for the system reserve', () => {
   assert.deepEqual([needed(null), needed(1.05)], [12, 14]);
 });
 
-test('the memory bandwidth that a run may need is that of the next less cache, at the nearest input size', () => {
+test('the expected bandwidth comes from the next smaller cache size, at the nearest input size', () => {
   const profile = (
     inputSize: number,
     bandwidths: Readonly<Record<number, number>>,
@@ -163,13 +163,13 @@ test('the memory bandwidth that a run may need is that of the next less cache, a
   assert.equal(needed([small, large], 900, 16), 100);
   assert.equal(needed([small, large], 1100, 16), 4000, 'by ratio');
   assert.equal(needed([small, large], 100, 16, './other'), null);
-  assert.equal(needed([small, profile(100, { 16: 300 })], 100, 16), 300, 'of two the one that errs upwards');
+  assert.equal(needed([small, profile(100, { 16: 300 })], 100, 16), 300, 'the larger of two values');
   assert.equal(needed([profile(100, { 8: 700 }, { wayBytes: 2 * PROFILE.wayBytes })], 100, 15), null);
-  assert.equal(needed([PROFILE], 100, 16), null, 'a profile of an older version tells none');
+  assert.equal(needed([PROFILE], 100, 16), null, 'an older profile has no bandwidth');
 });
 
 describe('how many ways', () => {
-  test('never benchmarked: an equal share, and nothing is run but what was submitted', async () => {
+  test('a function that was never benchmarked gets an equal share, and runs only through submit', async () => {
     const { planner, service, admitted, request } = setUp();
     const plan = planner.plan(TASK, question);
     assert.deepEqual([plan.mode, plan.ways, plan.choice], ['INOP', 4, null]);
@@ -188,7 +188,7 @@ describe('how many ways', () => {
     );
   });
 
-  test('runs that nothing held make no task ready; runs in held ways do when the model can place it', async () => {
+  test('only runs with enforced ways, at two way counts, give a task a prediction', async () => {
     const { planner, ran } = setUp();
     for (const ways of [4, 8]) ran(1, 'unenforced', ways);
     assert.equal(planner.plan(TASK, question).mode, 'INOP');
@@ -200,7 +200,7 @@ describe('how many ways', () => {
     assert.ok(plan.choice && plan.ways > 4);
   });
 
-  test('only a benchmark makes it BENCHMARKED, whatever the model says', async () => {
+  test('only a benchmark makes a task BENCHMARKED, regardless of the model', async () => {
     const predictor = new FakePredictor();
     predictor.prediction = { mode: 'BENCHMARKED', slowdown: [1], quantiles: [], fullCacheSeconds: 1 };
     const { planner, apply } = setUp(predictor);
@@ -210,7 +210,7 @@ describe('how many ways', () => {
     assert.equal(predictor.asked.at(-1)?.known[0]?.origin, 'benchmark');
   });
 
-  test('what the request allows and what is free decide, and the choice is recorded', async () => {
+  test('the slowdown limit and the free ways decide the allocation, and the choice is recorded', async () => {
     const { service, apply, admitted, request, state } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     state.free = 20;
@@ -230,7 +230,7 @@ describe('how many ways', () => {
     assert.equal(admitted.at(-1)?.choice?.needed, lax.needed);
   });
 
-  test('without any node heard the machine of the benchmark stands for all', async () => {
+  test("before any node has reported, the benchmark's cache geometry is used", async () => {
     const { planner, apply, state } = setUp();
     state.domains = [];
     assert.deepEqual(planner.plan(TASK, question).geometry, { ways: 1, wayBytes: 1 });
@@ -238,7 +238,7 @@ describe('how many ways', () => {
     assert.deepEqual(planner.plan(TASK, question).geometry, { ways: 12, wayBytes: 1024 });
   });
 
-  test('a change of behaviour is logged once, runs with another command are another program', async () => {
+  test('a drift is logged once, and runs with another command do not count towards it', async () => {
     const { planner, apply, ran, warnings } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     for (const seconds of [1, 2]) for (let i = 0; i < 6; i += 1) ran(seconds, 'enforced');
@@ -250,7 +250,7 @@ describe('how many ways', () => {
     assert.equal(planner.plan(TASK, { ...question, command: 'pypy' }).evidence.drift, null);
   });
 
-  test('a key that comes again gets the same run, whatever slowdown it allows now', async () => {
+  test('a repeated key returns an unpredicted run regardless of the slowdown limit', async () => {
     const { service, apply, request } = setUp();
     apply({ type: 'run-create', spec: spec('old', { idempotencyKey: 'k' }), assignment: null });
     const again = await service.run({ ...request, idempotencyKey: 'k', maxSlowdown: 7 });
@@ -267,7 +267,7 @@ describe('how many ways', () => {
   });
 });
 
-test('a node is told what more cache would bring a run only where that is known, and it brings something', () => {
+test('a dispatch carries slowdowns only if they are known and more ways would help', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => (index < 8 ? 2 - index / 8 : 1));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -281,13 +281,13 @@ test('a node is told what more cache would bring a run only where that is known,
     return planner.slowdowns(spec('r', { choice, sensitive: true, ...more }), ways, DOMAIN);
   };
   assert.deepEqual(told('cachegrind', 4), slowdown);
-  assert.equal(told('cachegrind', 9), null, 'it has all that helps');
+  assert.equal(told('cachegrind', 9), null, 'more ways would not help');
   assert.equal(told('wallclock', 4), null, 'it was only timed');
   assert.equal(told('cachegrind', 4, { sensitive: false }), null, 'it shares the pool');
   assert.equal(told('cachegrind', 4, { choice: null }), null, 'a benchmark, or nothing is known');
 });
 
-test('a run yields its ways where no slowdown was promised to it', async () => {
+test('a run is best effort unless it has both a slowdown limit and a cache curve', async () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -298,7 +298,7 @@ test('a run yields its ways where no slowdown was promised to it', async () => {
     return admitted[0]?.yields;
   };
   assert.equal(await yields(null, 'cachegrind'), true);
-  assert.equal(await yields(1.05, 'cachegrind'), undefined, 'it was promised');
+  assert.equal(await yields(1.05, 'cachegrind'), undefined, 'it is guaranteed');
   assert.equal(await yields(null, 'wallclock'), true);
   assert.equal(await yields(1.05, 'wallclock'), true, 'run times alone guarantee nothing');
 });
@@ -319,7 +319,7 @@ test('a guarantee gets a partition even if one way is enough, and the predictor 
   assert.deepEqual(predictor.asked.at(-1)?.geometry, { ...geometry, ways: LLC.ways });
 });
 
-test('a run that is long enough for spare ways is given what it needs, however many are free', () => {
+test('a run that is long enough to borrow spare ways is allocated only the ways that it needs', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   const ways = (fullCacheSeconds: number): number => {

@@ -75,7 +75,7 @@ test('runs get the options of their schedule', async () => {
 });
 
 describe('due times', () => {
-  test('each gets one run, as soon as it is there', async () => {
+  test('each due time gets one run, as soon as it arrives', async () => {
     const { newMaster, pass, runs } = setUp({}, '2025-01-31T12:00:30.400Z');
     const master = newMaster();
     await pass(4.5 * MINUTE - 401);
@@ -89,7 +89,7 @@ describe('due times', () => {
     assert.equal(runs().length, 3);
   });
 
-  test('that of a master that is lost while it makes the run gets it from the next, and no second', async () => {
+  test('a due time gets exactly one run when the master fails while creating it', async () => {
     for (const isCommitted of [true, false]) {
       const { newMaster, clock, state, pass, runs, stateStore, apply, schedule } = setUp();
       const first = newMaster();
@@ -114,12 +114,12 @@ describe('due times', () => {
     }
   });
 
-  test('follow the clocks of their time zone', async () => {
+  test('due times follow their time zone, and a repeated hour fires once', async () => {
     const berlin = { timezone: 'Europe/Berlin', cron: '30 2 * * *' };
     const { newMaster, pass, runs } = setUp(berlin, '2025-10-26T00:29:55Z');
     newMaster();
     await pass(HOUR + 10_000);
-    assert.deepEqual(runs(), ['00:30'], 'half past two came twice');
+    assert.deepEqual(runs(), ['00:30'], '02:30 occurred twice');
   });
 });
 
@@ -133,21 +133,21 @@ describe('times that passed without a master', () => {
     return all;
   }
 
-  test('once: the latest is made up for', async () => {
+  test('missed: once catches up only the latest due time', async () => {
     const { runs, pass } = await afterOutage('once');
     assert.deepEqual(runs(), ['15:00']);
     await pass(HOUR);
     assert.deepEqual(runs(), ['15:00', '16:00']);
   });
 
-  test('all: each, the oldest first, but none of more than a day ago', async () => {
+  test('missed: all catches up every due time of the last day, oldest first', async () => {
     assert.deepEqual((await afterOutage('all')).runs(), ['13:00', '14:00', '15:00']);
     const { runs, pass } = await afterOutage('all', 50 * HOUR);
     await pass(MINUTE);
     assert.deepEqual([runs().length, runs()[0]], [24, '15:00']);
   });
 
-  test('all: the latest also when that was longer ago', async () => {
+  test('missed: all catches up the latest due time even if it is older than a day', async () => {
     const { clock, newMaster, pass, now } = setUp({ cron: '0 13 31 1 *', missed: 'all' });
     clock.advance(100 * HOUR);
     newMaster();
@@ -155,7 +155,7 @@ describe('times that passed without a master', () => {
     assert.equal(now()?.lastRun?.dueAtMs, Date.parse('2025-01-31T13:00Z'));
   });
 
-  test('skip: none, and the schedule says so; but one of a moment ago is on time', async () => {
+  test('missed: skip records a missed time without a run, but a recent time still runs', async () => {
     const { runs, now, pass } = await afterOutage('skip');
     assert.deepEqual(runs(), []);
     assert.match(now()?.lastSkipped?.reason ?? '', /no master/);
@@ -164,7 +164,7 @@ describe('times that passed without a master', () => {
     assert.deepEqual((await afterOutage('skip', HOUR - 10_000)).runs(), ['13:00']);
   });
 
-  test('while it is paused nothing is missed', async () => {
+  test('due times during a pause are not caught up', async () => {
     const { apply, clock, schedule, newMaster, pass, runs } = setUp({ missed: 'all' });
     const pause = (paused: boolean) =>
       apply({ type: 'schedule-pause', id: schedule.id, paused, atMs: clock.nowMs() });
@@ -177,8 +177,8 @@ describe('times that passed without a master', () => {
   });
 });
 
-describe('a run that can not be made', () => {
-  test('overlap: skip makes none beside the last; allow does', async () => {
+describe('a scheduled run that cannot be created', () => {
+  test('overlap: skip creates no run while the previous one is unfinished', async () => {
     const { newMaster, pass, runs, now, apply } = setUp({ overlap: 'skip' });
     newMaster();
     await pass(10 * MINUTE);
@@ -189,7 +189,7 @@ describe('a run that can not be made', () => {
     assert.deepEqual(runs(), ['12:05', '12:15']);
   });
 
-  test('because its function is gone is given up, and told; the next time is tried as ever', async () => {
+  test('a due time whose function is gone is skipped with the reason, and the next one runs', async () => {
     const { newMaster, pass, runs, now, state } = setUp();
     const master = newMaster();
     state.refusal = { code: 'NOT_FOUND', message: 'there is no function "sort"' };
@@ -201,7 +201,7 @@ describe('a run that can not be made', () => {
     assert.deepEqual(runs(), ['12:10']);
   });
 
-  test('because the queue is full is tried again, and told meanwhile', async () => {
+  test('a due time is retried while the queue is full, and the error is reported meanwhile', async () => {
     const { newMaster, pass, runs, schedule, state, now } = setUp({ missed: 'skip' });
     const master = newMaster();
     const refusal = { code: 'QUEUE_FULL', message: 'the queue is full', retryAfterSeconds: 5 } as const;
@@ -218,7 +218,7 @@ describe('a run that can not be made', () => {
   });
 });
 
-test('one that can not be served by mistake keeps no other from its time, nor the master from going on', async () => {
+test('an exception in one schedule affects neither other schedules nor the master', async () => {
   const { newMaster, pass, runs, apply, clock, schedule } = setUp({ parameters: BROKEN });
   apply({ type: 'schedule-put', schedule: scheduleOf('other', { createdAtMs: clock.nowMs() }) });
   const master = newMaster();

@@ -36,7 +36,7 @@ test('properties that the broker would act on move into headers', () => {
   );
 });
 
-test("in a full frame, our headers give way before the message's own", () => {
+test("in a full frame, fsched's headers are dropped before the message's own", () => {
   const original = propertiesWith(AWKWARD_HEADERS);
   const within = (spare: number) => deadLetterProperties(original, FAILURE, original.length + spare);
   assert.deepEqual(within(COUNT.length), propertiesWith([...AWKWARD_HEADERS, COUNT]));

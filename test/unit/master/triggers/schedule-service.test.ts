@@ -39,7 +39,7 @@ function granted<T>(answer: Answer<T>): T {
 }
 const refusal = (answer: Answer<unknown>) => (answer.ok ? null : answer.error);
 
-test('a schedule tells when it is next due; while it is paused it is not', async () => {
+test('a schedule reports its next due time, except while it is paused', async () => {
   const { create, service } = setUp();
   // The fake clock starts on the evening of 14 November 2023.
   const made = granted(await create());
@@ -63,7 +63,7 @@ test('run options need feature level 3, and distinguish schedules', async () => 
   assert.equal(refusal(await create())?.code, 'CONFLICT');
 });
 
-test('the same request again gets the one that there is; another of its name is refused until it is deleted', async () => {
+test('a repeated request returns the existing schedule, and a different one with that name conflicts', async () => {
   const { create, service, stateStore } = setUp();
   const { schedule } = granted(await create());
   assert.equal(granted(await create()).schedule, schedule);
@@ -74,7 +74,7 @@ test('the same request again gets the one that there is; another of its name is 
   assert.equal(stateStore.schedules.all().length, 1);
 });
 
-test('what could never run is refused at the door, and says what to do', async () => {
+test('a schedule that could never run is refused at creation, with a remedy', async () => {
   const { create, apply, stateStore } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'bare', name: 'bare', command: null } });
   const cases: readonly (readonly [Partial<ScheduleRequest>, string, RegExp])[] = [
@@ -94,7 +94,7 @@ test('what could never run is refused at the door, and says what to do', async (
   assert.deepEqual(stateStore.schedules.all(), []);
 });
 
-test('there are so many at most, and what is unknown is not found', async () => {
+test('the number of schedules is limited, and an unknown schedule is not found', async () => {
   const { create, service } = setUp();
   for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
   assert.match(refusal(await create())?.message ?? '', /reached the limit/);

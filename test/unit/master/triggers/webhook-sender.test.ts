@@ -67,7 +67,7 @@ function setUp(response: Partial<PostFailure> = {}) {
   return { stateStore, apply, clock, sent, state, newMaster, end, pass, left, told };
 }
 
-test('a run that is over is told once, signed as Standard Webhooks has it', async () => {
+test('a finished run is delivered once, with a Standard Webhooks signature', async () => {
   const { newMaster, end, pass, sent, left, clock } = setUp();
   newMaster();
   end('a');
@@ -82,7 +82,7 @@ test('a run that is over is told once, signed as Standard Webhooks has it', asyn
   assert.equal(headers['webhook-signature'], `v1,${expected}`);
 });
 
-test('what is not taken is tried less and less often for a day, then given up and told', async () => {
+test('a failed delivery is retried with backoff for a day, and then dropped with the reason', async () => {
   const { newMaster, end, pass, state, told, stateStore } = setUp();
   const master = newMaster();
   state.answer = 'it answered 500';
@@ -99,7 +99,7 @@ test('what is not taken is tried less and less often for a day, then given up an
   assert.deepEqual([webhook?.pending, webhook?.lastGivenUp?.reason], [[], 'it answered 500']);
 });
 
-test('one that is never taken keeps no other back, and a few are told at a time', async () => {
+test('a failing event does not block others, and at most eight are delivered at once', async () => {
   const { newMaster, end, pass, state, told, left } = setUp();
   newMaster();
   state.answer = 'it answered 500';
@@ -113,7 +113,7 @@ test('one that is never taken keeps no other back, and a few are told at a time'
   assert.equal(left(), 0);
 });
 
-test('what the last master told and could not commit the next tells again', async () => {
+test('a new master repeats a delivery that its predecessor could not commit', async () => {
   const { newMaster, end, pass, state, told, left } = setUp();
   const first = newMaster();
   end('a');
@@ -128,7 +128,7 @@ test('what the last master told and could not commit the next tells again', asyn
   assert.deepEqual([told(), left()], [['a', 'a'], 0]);
 });
 
-test('without its key nothing is sent unsigned; a run that is forgotten is given up', async () => {
+test('no event is sent without the signing key, and the event of an expired run is dropped', async () => {
   const { newMaster, end, pass, state, told, left, apply, clock, stateStore } = setUp();
   const master = newMaster();
   state.hasKey = false;

@@ -32,7 +32,7 @@ function setUp() {
 }
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
 
-test('its secret is kept sealed, for this webhook only', async () => {
+test("a webhook's secret is stored sealed, and opens only for that webhook", async () => {
   const { create, stateStore } = setUp();
   assert.equal(codeOf(await create()), null);
   const [state] = stateStore.webhooks.all();
@@ -42,7 +42,7 @@ test('its secret is kept sealed, for this webhook only', async () => {
   assert.equal(open(KEY, 'webhook w2', sealed), null);
 });
 
-test('what can not be is refused, and says what to do', async () => {
+test('an unknown function, a duplicate name and too many webhooks are refused', async () => {
   const { create, service, apply } = setUp();
   apply({ type: 'feature-level', level: 2, members: [] });
   assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
