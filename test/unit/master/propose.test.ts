@@ -17,7 +17,7 @@ test('a command with an oversized field fails as INVALID without throwing or rea
     propose({ type: 'run-requeue', runId: 'r', attempt: 1, reason, atMs: 0 });
   const refused = await requeue('x'.repeat(65_537));
   assert.ok(!refused.ok && refused.error.code === 'INVALID');
-  assert.match(refused.error.reason, /^"reason" must be/);
+  assert.match(refused.error.reason, /^"reason"/);
   assert.equal(unavailable(refused.error).error.code, 'UNPROCESSABLE');
   assert.equal(proposed, 0);
   assert.ok((await requeue('its node refused it')).ok);

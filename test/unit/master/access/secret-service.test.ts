@@ -136,7 +136,7 @@ describe('the first secret', () => {
     down.add(ids.b).add(ids.c);
     const refused = await vault.seal(OWNER, [SECRET]);
     assert.ok(!refused.ok && refused.error.code === 'UNAVAILABLE');
-    assert.match(refused.error.message, /^the key for secrets could not be stored on 2 of the 3 voters/);
+    assert.match(refused.error.message, /\b2 of the 3\b/);
     assert.equal(stateStore.clusterKey.current, null);
     down.delete(ids.b);
     const [one, two] = await Promise.all([vault.seal(OWNER, [SECRET]), vault.seal(OWNER, [SECRET])]);

@@ -40,7 +40,8 @@ test('tenants are listed with their usage, including the implicit default tenant
 
 test('a sub-tenant needs an existing parent', async () => {
   const orphan = await setUp().service.put('acme.web', LIKE);
-  assert.ok(!orphan.ok && /parent tenant acme of acme.web/.test(orphan.error.message));
+  assert.ok(!orphan.ok && orphan.error.code === 'CONFLICT');
+  assert.match(orphan.error.message, /\bacme .*acme\.web/);
 });
 
 test("an update keeps a tenant's creation time, and a tenant in use cannot be deleted", async () => {

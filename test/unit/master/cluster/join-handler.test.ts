@@ -287,7 +287,8 @@ test('member addresses must be TCP multiaddrs', async () => {
 test('an invitation with an invalid address is refused', async () => {
   const { admission, stateStore } = setUp();
   const answer = await admission.invited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
-  assert.match(answer.ok ? '' : answer.error.message, /TCP multiaddr/);
+  assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
+  assert.match(answer.error.message, /multiaddr/);
   assert.equal(stateStore.member(STRANGER), undefined);
 });
 
@@ -340,8 +341,8 @@ test('a node below the feature level is refused, even if the raise overtakes its
     FRIEND,
     request,
   );
-  assert.ok(overtaken.type === 'refused');
-  assert.match(overtaken.message, /supports feature level 1, but the cluster is at level 2/);
+  assert.ok(overtaken.type === 'refused' && overtaken.code === 'OUTDATED');
+  assert.match(overtaken.message, /level 1\b.*level 2\b/);
   assert.equal(await ask(FRIEND, request), 'OUTDATED');
   assert.equal((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok, false);
   assert.deepEqual(

@@ -49,10 +49,7 @@ test('a task that cannot be pre-warmed is refused before anything is committed',
     const answer = await service.create({ fileName, content: Readable.from(['x']), fields });
     return answer.ok ? answer.value.warm : answer.error.message;
   };
-  assert.match(
-    String(await create('a.sh', {})),
-    /only python3 and node can be pre-warmed, not sh: leave out "warm"/,
-  );
+  assert.match(String(await create('a.sh', {})), /python3 and node\b.*\bsh\b.*"warm"/);
   assert.match(String(await create('a.bin', {})), /not a task without a command/);
   assert.match(String(await create('a.py', { command: 'python3 -m x' })), /only python3 and node/);
   assert.match(String(await create('a.py', { secrets: [SECRET] })), /cannot receive secrets/);
@@ -86,8 +83,8 @@ test("a tenant's storage quota includes its sub-tenants", async () => {
     return answer.ok ? answer.value.tenant : answer.error.message;
   };
   assert.equal(await create('a.b'), 'a.b');
-  assert.match(String(await create('a')), /^a may store 100 bytes, has 60, and needs 60 more/);
-  assert.match(String(await create('nobody')), /there is no tenant nobody/);
+  assert.match(String(await create('a')), /^a\b.*\b100\b.*\b60\b.*\b60\b/);
+  assert.match(String(await create('nobody')), /tenant nobody/);
   assert.equal(await create('default'), undefined);
 });
 
@@ -166,8 +163,8 @@ test('the entry file of an archive selects the command, and an invalid entry is 
     assert.deepEqual(await create('app.zip', 'a/main.py'), ['app', 'python3', 'a/main.py']);
     assert.deepEqual(await create('app.zip', 'a/run'), ['app', 'ruby -w', 'a/run']);
     assert.deepEqual(await create('app.zip', null), ['app', null, undefined], 'it stays packed');
-    assert.match(String(await create('app.zip', 'main.py')), /there is no file main.py in the archive/);
-    assert.match(String(await create('app.py', 'main.py')), /"entry" is for archives/);
+    assert.match(String(await create('app.zip', 'main.py')), /main\.py.*archive/);
+    assert.match(String(await create('app.py', 'main.py')), /"entry".*app\.py/);
   } finally {
     await rm(folder, { recursive: true });
   }

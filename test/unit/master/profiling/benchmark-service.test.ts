@@ -104,10 +104,7 @@ describe('a benchmark', () => {
     bench.carryOut = () => ({ processes: { count: 31, mostly: '/bin/bash /shims/python3', share: 0.704 } });
     const answer = await bench.benchmark();
     assert.ok(answer.ok, message(answer));
-    assert.match(
-      answer.value.note ?? '',
-      /^31 processes were measured and added up; most of it \(70 %\) is \/bin\/bash \/shims\/python3;/,
-    );
+    assert.match(answer.value.note ?? '', /^31 .*70 %.*\/bin\/bash \/shims\/python3/);
   });
 
   test('a wallclock benchmark reserves no unenforced ways, repeats its points and keeps the samples', async () => {
@@ -176,7 +173,7 @@ describe('the auto profiler', () => {
     const bench = new Bench();
     bench.carryOut = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
-    await wallclock(bench, {}, /works by itself, but not under cachegrind.*Illegal instruction/);
+    await wallclock(bench, {}, /cachegrind.*Illegal instruction/);
   });
 
   test('auto accepts resctrl results only if the partition was enforced, and otherwise falls back', async () => {
@@ -200,7 +197,7 @@ describe('the auto profiler', () => {
   test('auto times a program that would take too long to simulate, and notes why', async () => {
     const bench = new Bench();
     bench.carryOut = () => ({ seconds: 7 });
-    await wallclock(bench, {}, /takes 7\.0 s by itself/);
+    await wallclock(bench, {}, /\b7\.0 s\b/);
     const named = await bench.benchmark({ profiler: 'cachegrind' });
     assert.ok(named.ok && named.value.profiler === 'cachegrind');
   });

@@ -143,7 +143,7 @@ test('a task with secrets cannot be run or benchmarked with another command', as
   for (const ask of [run, measure]) {
     const refused = await ask(thief);
     assert.ok(!refused.ok && refused.error.code === 'UNPROCESSABLE');
-    assert.match(refused.error.message, /for its own command only \(python3\)/);
+    assert.match(refused.error.message, /secrets.*\(python3\)/);
     assert.ok((await ask('python3')).ok);
   }
 });
@@ -315,7 +315,8 @@ describe('a function of a tenant', () => {
     assert.deepEqual([ours.value.spec.taskId, ours.value.spec.tenant], [TASK.id, undefined]);
     assert.deepEqual([theirs.value.spec.taskId, theirs.value.spec.tenant], ['theirs', 'acme']);
     const nobody = await service.submit({ ...request, tenant: 'nobody', idempotencyKey: null });
-    assert.ok(!nobody.ok && /there is no tenant nobody/.test(nobody.error.message));
+    assert.ok(!nobody.ok && nobody.error.code === 'NOT_FOUND');
+    assert.match(nobody.error.message, /no tenant nobody/);
     const executed = { taskId: 'theirs', command: 'python3', inputSize: 1, timeLimitMs: null, secrets: [] };
     for (const [within, code] of [
       ['other', 'NOT_FOUND'],

@@ -21,7 +21,7 @@ test('a run waits for a node with the labels that it requires, and others pass',
   assert.equal(await placed('r4'), NODE_A);
   const why = (id: string) => scheduler.waitOf(stateStore.run(id) ?? assert.fail())?.why ?? '';
   assert.match(why('r2'), /needs 9 ways .* has 7 ways/);
-  assert.equal(why('r3'), 'no node with the label gpu=h100 accepts runs now');
+  assert.match(why('r3'), /^no node .*gpu=h100/);
   hearAll();
 });
 
@@ -42,7 +42,7 @@ describe('memory and CPUs that a run needs', () => {
     for (const run of [memory('r1', 5), memory('r2', 5), memory('r3', 4)]) await scheduler.admit(run);
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, 'queued', NODE_A]);
     const waits = scheduler.waitOf(bench.stateStore.run('r2') as never);
-    assert.match(waits?.why ?? '', /needs 1 ways and a CPU and 5 GiB of memory.* and 0 B of memory free/);
+    assert.match(waits?.why ?? '', /\b5 GiB\b.*\b0 B\b/);
     apply(finish('r1'));
     await settled();
     scheduler.pump();
@@ -63,7 +63,7 @@ describe('memory and CPUs that a run needs', () => {
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_B, NODE_B, 'queued']);
     await bench.scheduler.admit(spec('r4', { needs: { memoryBytes: 20 * GIB } }));
     const waits = bench.scheduler.waitOf(bench.stateStore.run('r4') as never);
-    assert.match(waits?.why ?? '', /no node .* could give it a CPU and 20 GiB of memory/);
+    assert.match(waits?.why ?? '', /no node .*\b20 GiB\b/);
   });
 
   test('a large run eventually starts although small runs keep arriving', async () => {

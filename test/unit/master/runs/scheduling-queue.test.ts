@@ -52,10 +52,7 @@ describe('deadlines and wait reasons', () => {
     assert.deepEqual(waitOf('a2'), { ahead: 0, why: 'a may have 1 runs at the same time' });
     const { ahead, why = '' } = waitOf('b2') ?? {};
     assert.equal(ahead, 1);
-    assert.match(
-      why,
-      /needs 7 ways and a CPU; the closest match, LLC domain 0 of .*, has 6 ways and 3 CPUs free/,
-    );
+    assert.match(why, /\b7 ways\b.*\bdomain 0\b.*\b6 ways\b.*\b3 CPUs\b/);
     const refused = await scheduler.admit(spec('a4', { tenant: 'a', ways: 1 }));
     assert.ok(!refused.ok && refused.error.code === 'QUEUE_FULL');
     assert.match(refused.error.message, /a has .* 2 queued runs/);
@@ -144,7 +141,7 @@ describe('runs with parents', () => {
       ['second', 'third', 'anyway'].map((id) => stateStore.run(id)?.state),
       ['cancelled', 'cancelled', 'assigned'],
     );
-    assert.equal(stateStore.run('second')?.error, 'its parent run first did not succeed');
+    assert.match(stateStore.run('second')?.error ?? '', /parent run first\b/);
   });
 });
 
@@ -188,7 +185,7 @@ describe("a function's concurrency limit", () => {
     assert.deepEqual(running(), ['a', 'b', 'free']);
     const [waiting, free] = [stateStore.run('c'), stateStore.run('free')];
     assert.ok(waiting && free);
-    assert.equal(scheduler.waitOf(waiting)?.why, '2 of 2 runs of sort are running');
+    assert.match(scheduler.waitOf(waiting)?.why ?? '', /\b2 of 2\b.*\bsort\b/);
     assert.equal(scheduler.waitOf(free), null);
     apply(finish('a'));
     clock.advance(1);

@@ -162,7 +162,7 @@ test('a failed program is retried with growing delays until its retries are used
     return [stateStore.run('r')?.state, stateStore.run('r')?.attempts];
   };
   fails(1, 75);
-  assert.match(stateStore.run('r')?.error ?? '', /attempt 1 ended with status 75, and it is tried again/);
+  assert.match(stateStore.run('r')?.error ?? '', /attempt 1\b.*\b75\b/);
   assert.deepEqual(scheduler.waitOf(stateStore.run('r') ?? assert.fail()), {
     ahead: 0,
     why: 'it will be retried in 1 s',

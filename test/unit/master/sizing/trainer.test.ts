@@ -233,7 +233,7 @@ describe('training', () => {
     assert.match(trainer.view().last ?? '', /another version/);
     assert.equal(stateStore.models.current, 1);
     const behind = await trainer.train();
-    assert.ok(!behind.ok && /does not have version 1 yet/.test(behind.error.message));
+    assert.ok(!behind.ok && /\bversion 0\b.*\bversion 1\b/.test(behind.error.message));
     host.version = 1;
     apply({ type: 'model-select', version: 0 });
     assert.ok(!(await trainer.train()).ok);

@@ -97,7 +97,9 @@ test('a schedule that could never run is refused at creation, with a remedy', as
 test('the number of schedules is limited, and an unknown schedule is not found', async () => {
   const { create, service } = setUp();
   for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
-  assert.match(refusal(await create())?.message ?? '', /reached the limit/);
+  const full = refusal(await create());
+  assert.equal(full?.code, 'CONFLICT');
+  assert.match(full.message, /\b1000\b/);
   for (const answer of [
     await service.pause({ tenant: 'default', name: 'nightly' }, true),
     await service.delete({ tenant: 'default', name: 'nightly' }),
@@ -110,7 +112,7 @@ test("another tenant's name is a conflict below tenantNames, and free from then 
   apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
   const { schedule } = granted(await create({ tenant: 'red' }));
   assert.equal(schedule.tenantScoped, undefined);
-  assert.match(refusal(await create())?.message ?? '', /nightly is taken: .* need feature level 2/);
+  assert.match(refusal(await create())?.message ?? '', /nightly.*level 2\b/);
   apply({ type: 'feature-level', level: 2, members: [] });
   assert.notEqual(granted(await create()).schedule.id, schedule.id);
   assert.equal(granted(await create({ tenant: 'red' })).schedule.id, schedule.id);

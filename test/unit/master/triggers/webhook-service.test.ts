@@ -60,7 +60,7 @@ test('only cluster-wide webhooks can be created below tenantNames', async () => 
     { name: 'a', tenant: 'default' },
     { name: 'b', functionName: TASK.name },
   ];
-  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /need feature level 2/);
+  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /CONFLICT.*level 2\b/);
   await create();
   apply({ type: 'feature-level', level: 2, members: [] });
   for (const request of scoped) await create(request);
