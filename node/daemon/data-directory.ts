@@ -16,7 +16,7 @@ import {
 } from '../membership/missing-log.ts';
 import { loadToken } from '../membership/token.ts';
 import { systemClock, systemRandom } from '../os/adapters.ts';
-import { BlobStore } from '../store/blob-store.ts';
+import { BlobStore } from '../store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { openPatientLogStore, type PatientLogStore } from '../store/patient-log-store.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';

@@ -20,7 +20,7 @@ import { DialRules } from '../net/dial-rules.ts';
 import { RegistryPolicy } from '../net/registry-policy.ts';
 import { defaultsOf, RuntimeFinder } from '../runtimes/installed.ts';
 import type { Installation } from '../runtimes/types.ts';
-import type { BlobStore } from '../store/blob-store.ts';
+import type { BlobStore } from '../store/blobs/blob-store.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
 

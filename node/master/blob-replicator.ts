@@ -7,7 +7,7 @@ import { type Answer, fail } from '../../protocols/schema/outcome.ts';
 import type { Configuration, NodeId } from '../consensus/types.ts';
 import type { Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { storeOnMajority } from './quorum.ts';
+import { storeOnMajority } from '../store/majority.ts';
 
 export interface BlobReplicatorDependencies {
   readonly self: NodeId;

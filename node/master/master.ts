@@ -6,7 +6,7 @@
 
 import { generosity } from '../../predictor/choose-ways.ts';
 import type { ModelHost } from '../../predictor/model-host.ts';
-import type { FileShelf } from '../../protocols/blob/index.ts';
+import type { LocalBlobStore } from '../../protocols/blob/index.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
@@ -90,7 +90,7 @@ export interface MasterDependencies
   readonly history: RunHistory;
   readonly statusCache: NodeStatusCache;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob' | 'fetchBlob'>;
-  readonly shelf: FileShelf;
+  readonly shelf: LocalBlobStore;
   readonly bundles: Bundles;
   readonly images: Images;
   /** The cluster keys that this node holds. */

@@ -15,19 +15,19 @@ import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { runBlobs } from '../state/blobs.ts';
 import type { StateStore } from '../state/state-store.ts';
-import type { BlobStore } from './blob-store.ts';
+import type { BlobStore } from './blobs/blob-store.ts';
 
 const PERIOD_MS = 10_000;
 const COLLECT_PERIOD_MS = 600_000;
 /** Grace period for an unreferenced blob, because a blob is stored before the entry that refers to it is committed. */
 export const UNREFERENCED_MS = 3_600_000;
 
-export interface BlobKeeperOptions {
+export interface BlobSyncOptions {
   /** Size limit for fetching a blob that the replicated state does not list yet. */
   readonly maxBytes: number;
 }
 
-export interface BlobKeeperDependencies {
+export interface BlobSyncDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
   readonly shelf: Pick<BlobStore, 'has' | 'open' | 'looksWhole' | 'list' | 'remove'>;
@@ -41,14 +41,14 @@ export interface BlobKeeperDependencies {
 
 export class BlobKeeper {
   readonly #maxBytes: number;
-  readonly #deps: BlobKeeperDependencies;
+  readonly #deps: BlobSyncDependencies;
   readonly #fetching = new Map<string, Promise<boolean>>();
   #stops: Cancel[] = [];
   #sweeping = false;
   /** Segments whose runs had all their blobs on this node. Checked again after each collection. */
   #complete = new WeakSet<Segment>();
 
-  constructor(options: BlobKeeperOptions, dependencies: BlobKeeperDependencies) {
+  constructor(options: BlobSyncOptions, dependencies: BlobSyncDependencies) {
     this.#maxBytes = options.maxBytes;
     this.#deps = dependencies;
   }

@@ -12,7 +12,7 @@ import { crc32 } from 'node:zlib';
 import { decodeHardState, encodeHardState } from '../consensus/codec.ts';
 import type { HardState } from '../consensus/types.ts';
 import { writeDurably } from '../os/durable-file.ts';
-import { isErrno } from './blob-file.ts';
+import { isErrno } from './blobs/blob-file.ts';
 
 export interface Progress {
   /** Increases with each write. */

@@ -53,7 +53,7 @@ export interface WritableShelf extends Pick<BlobShelf, 'open'> {
 }
 
 /** The node's local store, in which each blob is a file. */
-export interface FileShelf extends WritableShelf {
+export interface LocalBlobStore extends WritableShelf {
   /** Returns null if `sha256` is not a valid hash. */
   path(sha256: string): string | null;
 }

@@ -13,8 +13,8 @@ import type { Mesh } from '../../mesh/types.ts';
 import type { KeyRing } from '../../secrets/key-ring.ts';
 import { keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../secrets/sealing.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { storeOnMajority } from '../../store/majority.ts';
 import type { Propose } from '../propose.ts';
-import { storeOnMajority } from '../quorum.ts';
 
 /** The interval at which a failed rotation or resealing is retried. */
 const PERIOD_MS = 5_000;

@@ -1,7 +1,7 @@
 /** Creates tasks from uploads. The file is stored at a quorum before the task is committed. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { FileShelf } from '../../../protocols/blob/index.ts';
+import type { LocalBlobStore } from '../../../protocols/blob/index.ts';
 import { featuresOf } from '../../../protocols/schema/function-config.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
@@ -53,7 +53,7 @@ export interface TaskServiceDependencies {
     | 'featureLevel'
   >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly shelf: FileShelf;
+  readonly shelf: LocalBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly vault: Pick<SecretService, 'seal'>;

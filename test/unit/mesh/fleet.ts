@@ -34,7 +34,7 @@ export function doorOf(token: string): MeshDoor {
 }
 
 /** An in-memory blob store that verifies content like the real one. */
-export class MemoryShelf implements BlobShelf {
+export class MemoryBlobStore implements BlobShelf {
   readonly blobs = new Map<string, Uint8Array>();
 
   add(bytes: Uint8Array): string {
@@ -151,7 +151,7 @@ export class Recorder implements MeshHandlers {
 export interface Node {
   readonly mesh: Libp2pMesh;
   readonly recorder: Recorder;
-  readonly shelf: MemoryShelf;
+  readonly shelf: MemoryBlobStore;
   readonly keyFile: string;
 }
 
@@ -178,7 +178,7 @@ export class Fleet implements AsyncDisposable {
   async add(options: FleetNodeOptions = {}): Promise<Node> {
     const { clock = systemClock, token = TOKEN, door = doorOf(token), ...rest } = options;
     const keyFile = rest.keyFile ?? join(this.#directory, `key-${this.nodes.length}`);
-    const shelf = new MemoryShelf();
+    const shelf = new MemoryBlobStore();
     const mesh = await openMesh(
       { listen: ['/ip4/127.0.0.1/tcp/0'], ...rest, keyFile },
       { clock, random: systemRandom, logger: silentLogger, shelf, door },

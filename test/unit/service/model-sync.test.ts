@@ -5,15 +5,15 @@ import { profileOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { MemoryShelf } from '../mesh/fleet.ts';
+import { MemoryBlobStore } from '../mesh/fleet.ts';
 import { candidate, stateWithTask, TASK } from '../state/fixtures.ts';
 
 function setUp() {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const host = new FakeModelHost();
-  const shelf = new MemoryShelf();
-  const elsewhere = new MemoryShelf();
+  const shelf = new MemoryBlobStore();
+  const elsewhere = new MemoryBlobStore();
   const told: [string, object][] = [];
   const verified: string[] = [];
   let changes = 0;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Clock } from '../../../node/lib/ports.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
-import { HashPool } from '../../../node/store/hash-pool.ts';
+import { HashPool } from '../../../node/store/blobs/hash-pool.ts';
 
 describe('HashPool', () => {
   let directory = '';

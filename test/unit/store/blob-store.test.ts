@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import type { Clock } from '../../../node/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
-import { BlobStore } from '../../../node/store/blob-store.ts';
+import { BlobStore } from '../../../node/store/blobs/blob-store.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

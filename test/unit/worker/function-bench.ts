@@ -9,7 +9,7 @@ import { FIXED_DEFAULTS } from '../../../node/config/config.ts';
 import { FunctionSupport } from '../../../node/daemon/function-support.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { USUAL_PATH } from '../../../node/os/search-path.ts';
-import { BlobStore } from '../../../node/store/blob-store.ts';
+import { BlobStore } from '../../../node/store/blobs/blob-store.ts';
 import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
 import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';

@@ -2,12 +2,12 @@
 import { mkdir, open, readdir, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import type { BlobShelf, IngestFailure, WritableShelf } from '../../protocols/blob/index.ts';
-import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
-import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { isFull } from '../disk/space.ts';
-import type { Clock, Logger, Random } from '../lib/ports.ts';
-import { renameDurably } from '../os/durable-file.ts';
+import type { BlobShelf, IngestFailure, WritableShelf } from '../../../protocols/blob/index.ts';
+import { MAX_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { isFull } from '../../disk/space.ts';
+import type { Clock, Logger, Random } from '../../lib/ports.ts';
+import { renameDurably } from '../../os/durable-file.ts';
 import { BlobWriteError, isErrno, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
 import { IntactBlobs, marksOf } from './intact-blobs.ts';
