@@ -10,6 +10,10 @@ test('a running node applies reloadable options and lists those that need a rest
   const { now } = live;
   const next = { ...START, queueLimit: 5, listen: ['/ip4/0.0.0.0/tcp/1'], rest: { ...START.rest } };
   assert.deepEqual(live.take(next), { changed: { queueLimit: 5 }, needRestart: ['listen'] });
-  assert.deepEqual([now.queueLimit, now.listen], [5, START.listen], 'who holds it reads what holds');
+  assert.deepEqual(
+    [now.queueLimit, now.listen],
+    [5, START.listen],
+    'an existing reference sees the new values',
+  );
   assert.deepEqual(live.take(START), { changed: { queueLimit: START.queueLimit }, needRestart: [] });
 });

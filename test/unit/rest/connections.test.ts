@@ -63,7 +63,7 @@ describe('the per-network connection limit', () => {
     const { arrive, server, connections } = setUp({ tls: true });
     const held = [arrive('192.0.2.1'), arrive('192.0.2.1')];
     const refused = arrive('192.0.2.1');
-    assert.equal(refused.told, '', 'no word of HTTP goes out before it is encrypted');
+    assert.equal(refused.told, '', 'no HTTP is sent before the handshake');
     const secure = Object.assign(new Arrival('192.0.2.1'), { remotePort: refused.remotePort });
     server.emit('secureConnection', secure);
     assert.match(secure.told, /^HTTP\/1\.1 503 /);
@@ -95,10 +95,14 @@ describe('the per-network connection limit', () => {
     const { arrive, clock } = setUp();
     const all = Array.from({ length: 2 + 64 + 36 }, () => arrive('192.0.2.1'));
     await settled();
-    assert.equal(all.filter(({ destroyed }) => destroyed).length, 36, 'closed without a word');
+    assert.equal(all.filter(({ destroyed }) => destroyed).length, 36, 'closed without a response');
     assert.equal(all.filter(({ told }) => told !== '').length, 64);
     clock.advance(1000);
-    assert.equal(all.filter(({ destroyed }) => destroyed).length, 36 + 64, 'who does not read it is cut off');
+    assert.equal(
+      all.filter(({ destroyed }) => destroyed).length,
+      36 + 64,
+      'a client that does not read the refusal is disconnected',
+    );
     assert.equal(arrive('192.0.2.2').told, '');
   });
 });
@@ -182,7 +186,7 @@ describe('pipelined requests', () => {
     const heard = await sendRaw(rest.port, follow + follow + follow, /said/);
     assert.match(heard, /^HTTP\/1\.1 200 /);
     await until(() => followed.every(({ destroyed }) => destroyed));
-    assert.equal(followed.length, 1, 'whoever hangs up leaves none of them behind');
+    assert.equal(followed.length, 1, 'a disconnect leaves no request running');
   });
 
   test('get their responses in order', async () => {

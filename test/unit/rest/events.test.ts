@@ -180,7 +180,7 @@ test('a removed node sends its remaining events and the reason, then ends the st
   // Browsers reconnect anyway, so the stream asks for a long delay.
   assert.match(follower.text, /retry: 60000\nid: \d+\ndata: .*events-ended/);
   const again = await Follower.of(rest);
-  await until(() => again.ended, 'the end of another');
+  await until(() => again.ended, 'the end of a second stream');
 });
 
 test('an event id from another log is distinguished from one that the node has not reached yet', async () => {

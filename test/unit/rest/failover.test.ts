@@ -22,7 +22,7 @@ test('if the master is lost before it responds, the request is resent to the nex
   follower.backend.authorityNow = nobody;
   old.streams[0]?.destroy();
   const asked = follower.backend.authorityAsked;
-  await until(() => follower.backend.authorityAsked > asked + 2, 'a look for the next master');
+  await until(() => follower.backend.authorityAsked > asked + 2, 'a check for the next master');
   follower.backend.authorityNow = other(second, 'new');
   const reply = await pending;
   assert.equal(reply.status, 200);
@@ -175,7 +175,7 @@ test('a master that discovers it was deposed does not serve reads from its state
   };
   const refused = await deposed.call('GET', '/runs/r1');
   assert.deepEqual([refused.status, refused.json.code], [503, 'NO_MASTER']);
-  assert.equal((await deposed.call('GET', '/healthz')).status, 200, 'of itself it may speak');
+  assert.equal((await deposed.call('GET', '/healthz')).status, 200, 'local routes still work');
 });
 
 test('a request gets 503 with Retry-After if no master is elected in time', async () => {
@@ -253,7 +253,7 @@ test('the wait for the next master starts when the old one is lost, however long
   follower.backend.authorityNow = nobody;
   old.streams[0]?.destroy();
   const asked = follower.backend.authorityAsked;
-  await until(() => follower.backend.authorityAsked > asked, 'a look for the next master');
+  await until(() => follower.backend.authorityAsked > asked, 'a check for the next master');
   follower.backend.authorityNow = other(second, 'new');
   assert.equal((await pending).headers['fsched-served-by'], 'new');
 });

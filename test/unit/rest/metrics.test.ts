@@ -66,7 +66,7 @@ test('run metrics count final states, durations, waits and attempts', async () =
   assert.equal(
     await scrape(rest).then((again) => again.match(/^fsched_programs.*$/gm)?.join()),
     text.match(/^fsched_programs.*$/gm)?.join(),
-    'a total is no sum of scrapes',
+    'scraping does not change a total',
   );
 });
 
@@ -76,7 +76,7 @@ function lint(text: string): readonly string[] {
     name,
     type,
   }));
-  assert.ok(types.length > 40, 'there is too little to look at');
+  assert.ok(types.length > 40, 'too few metrics were found');
   const rules: readonly [string, (metric: { readonly name: string; readonly type: string }) => boolean][] = [
     ['has no help', ({ name }) => !new RegExp(`^# HELP ${name} \\S`, 'm').test(text)],
     ['is a counter without _total', ({ name, type }) => type === 'counter' && !name.endsWith('_total')],

@@ -24,7 +24,7 @@ describe('rate limits', () => {
     ];
     assert.deepEqual(await statuses(rest, MOST + 3, greedy), [...times(MOST, 200), ...times(3, 429)]);
     const refused = await rest.call('GET', '/tasks', undefined, greedy);
-    assert.equal(refused.json.code, 'RATE_LIMITED', 'told apart from a full queue');
+    assert.equal(refused.json.code, 'RATE_LIMITED', 'distinct from a full queue');
     const wait = Number(refused.headers['retry-after']);
     assert.ok(wait >= 1 && wait <= 5, String(wait));
     assert.deepEqual(await statuses(rest, MOST, modest), times(MOST, 200));
@@ -42,7 +42,11 @@ describe('rate limits', () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     assert.deepEqual(await statuses(rest, 3 * MOST, {}, '/healthz'), times(3 * MOST, 200));
     const wrong = { authorization: `Bearer ${'x'.repeat(20)}` };
-    assert.deepEqual((await statuses(rest, MOST + 1, wrong, '/healthz')).at(-1), 429, 'a guess is a guess');
+    assert.deepEqual(
+      (await statuses(rest, MOST + 1, wrong, '/healthz')).at(-1),
+      429,
+      'an invalid token is still counted',
+    );
     assert.deepEqual(await statuses(rest, 1, {}, '/healthz'), [200]);
     assert.deepEqual((await statuses(rest, MOST + 1, {}, '/openapi.json')).at(-1), 429);
   });
@@ -53,7 +57,7 @@ describe('rate limits', () => {
     const heard: number[] = [];
     for (let index = 0; index < MOST + 2; index += 1)
       heard.push((await rest.call('GET', '/tasks', undefined, guess(index))).status);
-    assert.deepEqual(heard, [...times(MOST, 401), 429, 429], 'each guess being another token helps nothing');
+    assert.deepEqual(heard, [...times(MOST, 401), 429, 429], 'varying the token does not evade the limit');
     assert.deepEqual(await statuses(rest, 1), [429]);
     const right = rest.backend.addToken('a'.repeat(32), 'read');
     assert.deepEqual(await statuses(rest, MOST, right), times(MOST, 200), 'from the same address');

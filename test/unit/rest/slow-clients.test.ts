@@ -102,7 +102,7 @@ describe('a slow request body', () => {
     form.set('file', new Blob([new Uint8Array(8 * 1024 * 1024)]), 'a.py');
     const asked = rest.form(form);
     // A client may be silent for four checks.
-    await until(() => looks >= 12, 'looks at who is slow');
+    await until(() => looks >= 12, 'checks for slow clients');
     take();
     assert.equal((await asked).status, 200);
   });
@@ -125,7 +125,7 @@ describe('a response that the client does not read', () => {
     socket.on('error', () => {});
     socket.pause();
     socket.write('GET /runs/r1/output?stream=stdout&follow=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
-    await until(() => stream.destroyed, 'the source of the output is let go');
+    await until(() => stream.destroyed, 'the output stream is released');
     socket.destroy();
   });
 
@@ -181,7 +181,7 @@ describe('connections', () => {
     assert.match(refused, /^HTTP\/1\.1 503 /);
     assert.match(refused, /retry-after: 5/);
     assert.match(refused, /"code":"UNAVAILABLE"/);
-    assert.deepEqual(rest.backend.submissions, [], 'what comes on it is no request');
+    assert.deepEqual(rest.backend.submissions, [], 'requests on a refused connection are ignored');
     held[0]?.destroy();
     for (;;) {
       const answer = await sendRaw(

@@ -87,7 +87,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     assert.equal(await shown(rest.port), serial(old), 'nothing changes by itself');
     await reload(rest.server);
     assert.notEqual(await shown(rest.port), serial(old));
-    assert.equal(await ask(old), 'HTTP/1.1 200 OK', 'the connection of before is still served');
+    assert.equal(await ask(old), 'HTTP/1.1 200 OK', 'the existing connection is still served');
     old.destroy();
   });
 
