@@ -235,7 +235,7 @@ describe('local users', () => {
     assert.equal((await rest.call('POST', '/submit', SUBMIT)).status, 202);
     const reply = await rest.call('DELETE', '/cluster/workers/x');
     assert.equal(reply.status, 403);
-    assert.match(reply.text, /needs the scope \\"admin\\"/);
+    assert.match(String(reply.headers['www-authenticate']), /insufficient_scope.*scope="admin"/);
   });
 
   test('no local user is trusted if the socket tables cannot be read', async () => {

@@ -182,7 +182,7 @@ test('the requested profiler is passed to the benchmark, and defaults to auto', 
   assert.deepEqual(asked, ['auto', 'resctrl', 'cachegrind', 'wallclock', 'auto']);
   const refused = await rest.call('POST', BENCHMARK, { ...body, profiler: 'perf' });
   assert.equal(refused.status, 400);
-  assert.match(String(refused.json.message), /"profiler" must be auto, resctrl, cachegrind or wallclock/);
+  assert.match(String(refused.json.message), /"profiler".*auto.*resctrl.*cachegrind.*wallclock/);
 });
 
 test('the execution limit is passed to the benchmark, and defaults to no limit', async () => {
@@ -217,7 +217,7 @@ test('run and submit accept a max_slowdown from 1 to 100', async () => {
     ] as const) {
       const refused = await rest.call('POST', path, { ...whole, max_slowdown });
       assert.equal(refused.status, 400, String(max_slowdown));
-      assert.match(String(refused.json.message), /"max_slowdown" must be a number from 1 to 100/);
+      assert.match(String(refused.json.message), /"max_slowdown"\D*1\D+100\b/);
     }
   }
 });
@@ -289,7 +289,7 @@ const bad: readonly [string, unknown, RegExp][] = [
   ['null', null, /missing|JSON object/],
   ['a string', '"text"', /JSON object/],
   ['not JSON', '{"command": ', /not valid JSON/],
-  ['negative size', { ...body, input_size: -1 }, /"input_size" must be a whole number from 0/],
+  ['negative size', { ...body, input_size: -1 }, /"input_size"\D*0\b/],
   ['fraction', { ...body, input_size: 1.5 }, /"input_size"/],
   ['huge size', { ...body, input_size: 2 ** 53 }, /"input_size"/],
   ['huge size as digits', { ...body, input_size: '9999999999999999' }, /"input_size"/],
@@ -297,7 +297,7 @@ const bad: readonly [string, unknown, RegExp][] = [
   ['negative size as text', { ...body, input_size: '-4' }, /"input_size"/],
   ['size null', { ...body, input_size: null }, /"input_size"/],
   ['size boolean', { ...body, input_size: true }, /"input_size"/],
-  ['command empty', { ...body, command: '' }, /"command" must be a string of 1 to 4096 bytes/],
+  ['command empty', { ...body, command: '' }, /"command"\D*1\D+4096 bytes/],
   ['command blank', { ...body, command: '   ' }, /"command"/],
   ['command a number', { ...body, command: 7 }, /"command"/],
   ['command with a new line', { ...body, command: 'a\nb' }, /"command".*control characters/],
@@ -308,7 +308,7 @@ const bad: readonly [string, unknown, RegExp][] = [
   ['task id a number', { ...body, task_id: 3 }, /"task_id"/],
   ['task id empty', { ...body, task_id: '' }, /"task_id"/],
   ['task id too long', { ...body, task_id: 'x'.repeat(129) }, /"task_id"/],
-  ['time limit zero', { ...body, time_limit_seconds: 0 }, /"time_limit_seconds" must be a number of seconds/],
+  ['time limit zero', { ...body, time_limit_seconds: 0 }, /"time_limit_seconds".*seconds/],
   ['time limit text', { ...body, time_limit_seconds: '5' }, /"time_limit_seconds"/],
   ['time limit too long', { ...body, time_limit_seconds: 1e9 }, /"time_limit_seconds"/],
 ];

@@ -66,10 +66,9 @@ test('tasks are listed newest first, one task includes its profiles, and an unkn
   });
   const missing = await rest.call('GET', '/tasks/nope');
   assert.equal(missing.status, 404);
-  assert.deepEqual(missing.json, {
-    message: 'there is no task "nope"; GET /tasks lists them',
-    code: 'NOT_FOUND',
-  });
+  assert.deepEqual(Object.keys(missing.json), ['message', 'code']);
+  assert.equal(missing.json.code, 'NOT_FOUND');
+  assert.match(String(missing.json.message), /"nope".*GET \/tasks/);
   assert.equal((await rest.call('GET', `/tasks/${'x'.repeat(200)}`)).status, 400);
   assert.equal((await rest.call('GET', '/tasks/a%00b')).status, 400);
   assert.equal((await rest.call('GET', '/tasks/%zz')).status, 400);

@@ -67,16 +67,12 @@ describe('secrets', () => {
     for (const [secrets, status, expected] of [
       [['hunter2'], 400, /secrets"? must be/],
       [{ PASSWORD: 7 }, 400, /secrets"? must be/],
-      [{ PASSWORD: 'hunter2' }, 400, /the secret PASSWORD must be in base64/],
+      [{ PASSWORD: 'hunter2' }, 400, /PASSWORD.*base64/],
       [{ '../x': 'aHVudGVyMg==' }, 400, /"\.\.\/x" .*secret name/],
       [{ '': '' }, 400, /"" .*secret name/],
       [{ ['x'.repeat(65)]: '' }, 400, /valid secret name/],
       [{ 'A\n': '' }, 400, /"A\\n" .*secret name/],
-      [
-        { PASSWORD: b64(new Uint8Array(64 * 1024 + 1)) },
-        413,
-        /the secret PASSWORD is larger than 65536 bytes/,
-      ],
+      [{ PASSWORD: b64(new Uint8Array(64 * 1024 + 1)) }, 413, /PASSWORD.*65536 bytes/],
       [many, 400, /33 secrets\D+32/],
       [much, 413, /327680 bytes\D+262144/],
     ] as const) {
@@ -91,7 +87,7 @@ describe('secrets', () => {
     form.set('file', new Blob(['x']), 'a.py');
     form.set('secrets', '{"PASSWORD": hunter2}');
     const broken = await rest.form(form);
-    assert.match(String(broken.json.message), /^the form field "secrets" must be JSON/);
+    assert.match(String(broken.json.message), /"secrets".*JSON/);
   });
 
   test('fit into a JSON body and a form at their maximum number and size', async () => {

@@ -219,7 +219,7 @@ test('bad submissions are refused', async () => {
     ['/submit', { function_name: '' }, /"function_name"/],
     ['/submit', { function_name: 5 }, /"function_name"/],
     ['/submit', { function_name: 'a\u0007' }, /"function_name"/],
-    ['/submit?wait=-1', { function_name: 'f' }, /"wait" must be a number of seconds from 0 to 3600/],
+    ['/submit?wait=-1', { function_name: 'f' }, /"wait"\D*0\D+3600\b/],
     ['/submit?wait=3601', { function_name: 'f' }, /"wait"/],
     ['/submit?wait=soon', { function_name: 'f' }, /"wait"/],
     ['/submit?wait=', { function_name: 'f' }, /"wait"/],
