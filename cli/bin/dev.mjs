@@ -16,13 +16,17 @@ import { bundle, findCarriedNode, launch, packageRoot } from './launch.mjs';
 const say = (sentence) => process.stderr.write(`fsched: ${sentence}\n`);
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 
-/** Runs one step. Its output goes to standard error, because standard output belongs to the command. */
-function step(what, file, args, mayFail = false) {
+/**
+ * Runs one step. Its output goes to standard error, because standard output belongs to the command.
+ * A step with `skipNotice` is optional: it runs silently, and if it fails, that one line replaces its errors.
+ */
+function step(what, file, args, skipNotice = null) {
   say(what);
+  const stdio = skipNotice === null ? ['ignore', 2, 2] : 'ignore';
   // Ctrl-C reaches both the step and this process, so no signal handler is needed to clean up.
-  const { status, signal, error } = spawnSync(file, args, { cwd: packageRoot, stdio: ['ignore', 2, 2] });
+  const { status, signal, error } = spawnSync(file, args, { cwd: packageRoot, stdio });
   if (status === 0) return;
-  if (mayFail && signal === null) return say('continuing without it.');
+  if (skipNotice !== null && signal === null) return say(skipNotice);
   if (signal === 'SIGINT') process.exit(130);
   const why = error === undefined ? `it exited with ${signal === null ? status : signal}` : error.message;
   say(`${[file, ...args].join(' ')} failed: ${why}.`);
@@ -87,10 +91,10 @@ function install() {
   // Under `npm start`, these variables locate the calling npm and its Node, regardless of PATH.
   const { npm_execpath: npm, npm_node_execpath: node } = process.env;
   const hasBoth = npm !== undefined && node !== undefined && existsSync(npm) && existsSync(node);
-  const run = (what, args, mayFail = false) => {
+  const run = (what, args, skipNotice = null) => {
     const quiet = [...args, '--no-audit', '--no-fund', '--loglevel=error'];
-    if (hasBoth) step(what, node, [npm, ...quiet], mayFail);
-    else step(what, 'npm', quiet, mayFail);
+    if (hasBoth) step(what, node, [npm, ...quiet], skipNotice);
+    else step(what, 'npm', quiet, skipNotice);
   };
   // Install scripts run with the user's privileges, so run only those in `allowScripts`. Newer versions of npm honour
   // that list themselves, but older ones run every script.
@@ -100,8 +104,10 @@ function install() {
   run(`installing the dependencies with npm (${reason}) …`, ['ci', '--ignore-scripts']);
   writeFileSync(unfinished, '');
   run('building native packages …', ['rebuild', ...allowed.filter((name) => !isOptional(name))]);
-  for (const name of allowed.filter(isOptional))
-    run(`building ${name} (optional) …`, ['rebuild', name], true);
+  for (const name of allowed.filter(isOptional)) {
+    const notice = `continuing without ${name}, which failed to install; to retry: npm rebuild ${name}`;
+    run(`building ${name} (optional) …`, ['rebuild', name], notice);
+  }
   rmSync(unfinished);
 }
 

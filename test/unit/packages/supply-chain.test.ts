@@ -28,6 +28,31 @@ const manifest: {
   readonly optionalDependencies: Readonly<Record<string, string>>;
 } = readJson('package.json');
 
+/** Installs a fresh clone with a fake npm, which fails noisily for the commands that contain `failing`. */
+function install(failing: string) {
+  const clone = mkdtempSync(join(folder, 'clone-'));
+  const [tools, log] = [join(clone, 'tools'), join(clone, 'log')];
+  mkdirSync(tools);
+  cpSync(join(root, 'cli/bin'), join(clone, 'cli/bin'), { recursive: true });
+  for (const name of ['package.json', 'package-lock.json']) cpSync(join(root, name), join(clone, name));
+  const script = `#!/bin/sh
+mkdir -p node_modules
+echo "$@" >> ${log}
+case "$*" in *${failing}*) echo npm error on stdout; echo npm error on stderr >&2; exit 1;; esac
+`;
+  writeFileSync(join(tools, 'npm'), script, { mode: 0o755 });
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [join(clone, 'cli/bin/dev.mjs'), '--install-only'],
+    {
+      env: { PATH: `${tools}${delimiter}${process.env.PATH}`, HOME: folder },
+      encoding: 'utf8',
+    },
+  );
+  const linesOf = (text: string): string[] => text.trim().split('\n');
+  return { status, output: linesOf(stdout + stderr), commands: linesOf(readFileSync(log, 'utf8')) };
+}
+
 describe('install scripts of packages', () => {
   test('every package with an install script is explicitly allowed or denied', () => {
     const scripted = locked.filter(([, entry]) => entry.hasInstallScript).map(([name]) => name);
@@ -42,23 +67,8 @@ describe('install scripts of packages', () => {
   });
 
   test('an installation runs only the allowed scripts, regardless of the defaults of npm', () => {
-    const clone = join(folder, 'clone');
-    const tools = join(folder, 'tools');
-    for (const each of [clone, tools]) mkdirSync(each);
-    cpSync(join(root, 'cli/bin'), join(clone, 'cli/bin'), { recursive: true });
-    for (const name of ['package.json', 'package-lock.json']) cpSync(join(root, name), join(clone, name));
-    const log = join(folder, 'log');
-    writeFileSync(
-      join(tools, 'npm'),
-      `#!/bin/sh\nmkdir -p node_modules\necho "$@" >> ${log}\ncase "$*" in *tfjs-node*) exit 1;; esac\n`,
-      { mode: 0o755 },
-    );
-    const env = { PATH: `${tools}${delimiter}${process.env.PATH}`, HOME: folder };
-    execFileSync(process.execPath, [join(clone, 'cli/bin/dev.mjs'), '--install-only'], {
-      env,
-      stdio: 'pipe',
-    });
-    const commands = readFileSync(log, 'utf8').trim().split('\n');
+    const { status, commands } = install('tfjs-node');
+    assert.equal(status, 0);
     assert.match(commands[0] ?? '', /^ci --ignore-scripts /);
     const rebuilt = commands.slice(1).flatMap((line) => {
       assert.match(line, /^rebuild /);
@@ -74,6 +84,19 @@ describe('install scripts of packages', () => {
         .filter((name) => allowScripts[name])
         .sort(),
     );
+  });
+
+  test('a failed optional package adds one line with the command to retry, and the installation succeeds', () => {
+    const { status, output } = install('tfjs-node');
+    assert.equal(status, 0);
+    assert.deepEqual(output.slice(0, -1), install('no-such-package').output);
+    assert.match(output.at(-1) ?? '', /npm rebuild @tensorflow\/tfjs-node/);
+  });
+
+  test('a failed required package shows the errors of npm, and fails the installation', () => {
+    const { status, output } = install('classic-level');
+    assert.equal(status, 1);
+    assert.equal(output.filter((line) => line.startsWith('npm error')).length, 2);
   });
 });
 
