@@ -1,17 +1,17 @@
 /*
- * A tool for valgrind: one execution tells the misses of a last-level cache with every number of ways.
+ * A valgrind tool that gives the misses of a last-level cache for every way count from a single execution.
  *
- * A mask of ways keeps the sets, so what a cache of k ways holds, one of k + 1 holds too (Mattson and others, 1970). Each
- * set is a stack of its lines, the last used on top, and an access at depth d misses with d ways and fewer. Before it
- * stand first-level caches as cachegrind has them, so that both count the same.
+ * A way mask leaves the sets unchanged, so a cache of k + 1 ways contains everything that one of k ways does (Mattson
+ * et al., 1970). Each set is an LRU stack of lines, and an access at depth d misses with d or fewer ways. The L1 caches
+ * in front of it are the same as cachegrind's, so that both tools give the same counts.
  *
- *     --counts-fd=N                     where to: a line of JSON for each process, and for each program it became
- *     --stacks=SETSxDEPTH[,SETSxDEPTH]  counts the depth in these sets, too; else distances alone, which takes less time
+ *     --counts-fd=N                     the output: one JSON line per process, and per program that it execs
+ *     --stacks=SETSxDEPTH[,SETSxDEPTH]  also records stack depths for these geometries, which is slower
  *
  * A runtime delimits handler calls with fsync(CALL_BEGINS) and fsync(CALL_ENDS), which otherwise just fail. Each
  * marker writes a line and resets the counters. The simulated caches stay warm.
  *
- * counts.ts reads it. Needs Linux on x64 or arm64, and Node's package of valgrind's library (build.ts).
+ * tool.ts builds the tool, and counts.ts reads its output. It needs Linux on x64 or arm64.
  */
 #include "pub_tool_basics.h"
 #include "pub_tool_clientstate.h"
@@ -28,7 +28,7 @@
 #include "pub_tool_vkiscnums.h"
 #include "pub_tool_xarray.h"
 
-/* Of valgrind's core, which tools are linked with; its headers for tools leave them out. */
+/* Symbols of valgrind's core that its tool headers do not declare. */
 extern Int VG_(safe_fd)(Int fd);
 extern Int VG_(fcntl)(Int fd, Int command, Addr value);
 extern XArray *VG_(args_for_valgrind);
@@ -39,7 +39,7 @@ extern XArray *VG_(args_for_valgrind);
 #define LINE_SHIFT 6
 #define PAGE_SHIFT 12
 #define PAGE_LINES (1 << (PAGE_SHIFT - LINE_SHIFT))
-/* More processes than fit are not one function; whoever reads finds no end then. */
+/* No further lines are written once the output exceeds this size. */
 #define MOST_BYTES (16 << 20)
 
 /* ---- First-level caches: 32 KiB in 8 ways ---- */
@@ -49,7 +49,7 @@ extern XArray *VG_(args_for_valgrind);
 
 static UWord code_cache[L1_SETS * L1_WAYS], data_cache[L1_SETS * L1_WAYS];
 
-/* Line 0 is never mapped, so 0 is no line. Whether it is there, and on top from now on. */
+/* Returns whether the line is in the set, and moves it to the top. 0 marks an empty way: line 0 is never mapped. */
 static Bool hits_slowly(UWord *set, UWord line) {
   UWord above = set[0];
   for (UInt way = 1; way < L1_WAYS; way++) {
@@ -77,7 +77,7 @@ static inline Bool hits(UWord *cache, UWord line) {
 
 struct geometry {
   UInt sets, depth;
-  UWord *lines;           /* depth of each set, the last used first */
+  UWord *lines;           /* `depth` lines per set, most recently used first */
   ULong hits[MOST_DEPTH]; /* by depth */
   ULong misses;           /* deeper, or never seen */
 };
@@ -85,7 +85,7 @@ struct geometry {
 static struct geometry geometries[MOST_GEOMETRIES];
 static UInt geometry_count;
 
-/* How deep it lay; `depth`: not there. */
+/* Moves the line to the top of its stack. Returns its previous depth, or `geometry->depth` if it was absent. */
 static UInt depth_of(struct geometry *geometry, UWord line) {
   UWord *stack = geometry->lines + (line % geometry->sets) * geometry->depth;
   UWord above = line;
@@ -93,23 +93,23 @@ static UInt depth_of(struct geometry *geometry, UWord line) {
     UWord here = stack[depth];
     stack[depth] = above;
     if (here == line) return depth;
-    /* Below an empty place all are. */
+    /* All slots below an empty one are empty too. */
     if (here == 0) break;
     above = here;
   }
   return geometry->depth;
 }
 
-/* ---- Distances: how many other lines were used since the last use of this one ---- */
+/* ---- Reuse distances: the number of other lines used since a line's last use ---- */
 
 /*
- * Uses are numbered, and of each line only the last counts: a bit at its number. A distance is the number of bits above
- * it, summed over blocks by a Fenwick tree. When the numbers are used up, the lines are numbered anew in their order.
+ * Uses are numbered, and a bitmap marks the last use of each line. A distance is the number of set bits above that
+ * use, summed over blocks by a Fenwick tree. When the numbers run out, the last uses are renumbered in order.
  */
 #define BLOCK_WORDS 8
-#define BLOCK_SHIFT 9 /* of 512 uses */
+#define BLOCK_SHIFT 9 /* a block has 512 uses */
 #define FIRST_USES (1u << 20)
-/* Below 16 each has its own, then eight for each doubling. */
+/* One bucket for each distance below 16, and then eight per doubling. */
 #define BUCKETS (16 + 28 * 8)
 
 struct page {
@@ -123,15 +123,15 @@ static struct page *last_page;
 
 static ULong *bits;
 static UInt *tree;
-static UInt **users; /* by use: where its line notes it */
+static UInt **users; /* for each use, a pointer to its line's entry in `last` */
 static UInt uses, next_use, line_count;
-static UInt lines_before; /* of its parent, or of the program that it was */
+static UInt lines_before; /* the lines counted before the last fork, exec or marker */
 
 struct distances {
   ULong hits[BUCKETS];
   ULong first;
 };
-/* Apart from each other: those that follow a stream, which hardware sees coming, and the others. */
+/* Sequential accesses, which hardware prefetches, are counted separately from the others. */
 static struct distances streamed, scattered;
 
 static UInt count_bits(ULong word) {
@@ -145,7 +145,7 @@ static void add_to_tree(UInt block, Int difference) {
   for (UInt at = block + 1; at <= uses >> BLOCK_SHIFT; at += at & -at) tree[at] += (UInt)difference;
 }
 
-/* Bits below `use`. */
+/* Counts the set bits below `use`. */
 static UInt bits_below(UInt use) {
   UInt sum = 0;
   for (UInt at = use >> BLOCK_SHIFT; at > 0; at -= at & -at) sum += tree[at];
@@ -183,7 +183,7 @@ static struct page *page_of(UWord line) {
   return last_page = pages[place];
 }
 
-/* Numbers the last uses anew, in their order; they take at most half of the numbers then. */
+/* Renumbers the last uses in order. The range grows until they occupy at most half of it. */
 static void renumber(void) {
   UInt **before = users;
   UInt kept = 0, count = next_use;
@@ -208,7 +208,7 @@ static void renumber(void) {
 
 #define NEVER 0xffffffffu
 
-/* NEVER: it is the first use. */
+/* Returns NEVER for the first use of a line. */
 static UInt distance_of(UWord line) {
   if (next_use == uses) renumber();
   UInt *last = &page_of(line)->last[line % PAGE_LINES];
@@ -235,7 +235,7 @@ static UInt bucket_of(UInt distance) {
   return 16 + (doubling - 4) * 8 + ((distance >> (doubling - 3)) & 7);
 }
 
-/* Whether it lies beside one of the last misses. */
+/* Whether the line is adjacent to one of the recent misses. */
 static Bool is_streamed(UWord line) {
   static UWord heads[16];
   static UInt oldest;
@@ -249,7 +249,7 @@ static Bool is_streamed(UWord line) {
   return False;
 }
 
-/* ---- What the program does ---- */
+/* ---- Counting the program's accesses ---- */
 
 static ULong instructions, accesses, code_misses, data_misses;
 
@@ -258,7 +258,7 @@ static ULong undecoded;
 
 static inline UInt deeper(UInt a, UInt b) { return a > b ? a : b; }
 
-/* One access that missed the first level; one over two lines lies as deep as the deeper of them. */
+/* Records an access that missed the L1. An access that spans two lines counts as the deeper of them. */
 static void reach(UWord line, UWord last) {
   for (UInt i = 0; i < geometry_count; i++) {
     struct geometry *geometry = &geometries[i];
@@ -293,7 +293,7 @@ static void touch(Addr address, UWord size) {
   reach(line, last);
 }
 
-/* ---- Instrumentation: valgrind hands over each block of instructions once ---- */
+/* ---- Instrumentation: valgrind passes each block of instructions once ---- */
 
 #if defined(VGA_amd64) || defined(VGA_arm64)
 #define ENDNESS Iend_LE
@@ -303,8 +303,8 @@ static void touch(Addr address, UWord size) {
 
 struct draft {
   IRSB *block;
-  UInt counted;      /* instructions that aren't added yet */
-  IRExpr *read;      /* what this instruction has read last; null: nothing, or something else came after it */
+  UInt counted;      /* instructions not yet added to the counter */
+  IRExpr *read;      /* the address of this instruction's latest access if that was a read, else NULL */
   Int read_size;
 };
 
@@ -338,7 +338,7 @@ static void add_read(struct draft *draft, IRExpr *address, Int size) {
   draft->read_size = size;
 }
 
-/* What an instruction reads and writes in one place is one access. */
+/* A read and a write of the same address by one instruction count as one access. */
 static void add_write(struct draft *draft, IRExpr *address, Int size) {
   if (draft->read != NULL && draft->read_size == size && eqIRAtom(draft->read, address)) draft->read = NULL;
   else add_touch(draft, address, size, NULL);
@@ -383,7 +383,7 @@ static void add_accesses(struct draft *draft, const IRStmt *statement) {
     }
     case Ist_Dirty: {
       const IRDirty *helper = statement->Ist.Dirty.details;
-      /* Longer ones count as one line. */
+      /* A longer access counts as one line. */
       Int size = helper->mSize > 1 << LINE_SHIFT ? 1 << LINE_SHIFT : helper->mSize;
       if (helper->mFx == Ifx_Read || helper->mFx == Ifx_Modify) add_read(draft, helper->mAddr, size);
       if (helper->mFx == Ifx_Write || helper->mFx == Ifx_Modify) add_write(draft, helper->mAddr, size);
@@ -397,7 +397,7 @@ static void add_accesses(struct draft *draft, const IRStmt *statement) {
 static IRSB *instrument(VgCallbackClosure *closure, IRSB *given, const VexGuestLayout *layout,
                         const VexGuestExtents *extents, const VexArchInfo *architecture, IRType guest, IRType host) {
   struct draft draft = {.block = deepCopyIRSBExceptStmts(given)};
-  /* That was fetched last: what lies in it as a whole is on top of its set. */
+  /* The line fetched last. It is on top of its set, so an instruction within it needs no simulated fetch. */
   UWord line = 0;
   Int at = 0;
   tl_assert(guest == host);
@@ -413,7 +413,7 @@ static IRSB *instrument(VgCallbackClosure *closure, IRSB *given, const VexGuestL
       draft.read = NULL;
       draft.counted++;
     } else if (statement->tag == Ist_Exit) {
-      /* What follows may never be reached. */
+      /* Update the counter now, because the rest of the block may not execute. */
       add_instructions(&draft);
     } else {
       add_accesses(&draft, statement);
@@ -426,7 +426,7 @@ static IRSB *instrument(VgCallbackClosure *closure, IRSB *given, const VexGuestL
   return draft.block;
 }
 
-/* ---- What is told ---- */
+/* ---- Output ---- */
 
 static Int counts_fd = -1;
 static HChar text[64 << 10];
@@ -440,7 +440,7 @@ static void say(const HChar *format, ...) {
   va_end(values);
 }
 
-/* Without the zeros at its end. */
+/* Appends a JSON array of counts, without its trailing zeros. */
 static void say_counts(const HChar *name, const ULong *counts, UInt count) {
   while (count > 0 && counts[count - 1] == 0) count--;
   say("\"%s\":[", name);
@@ -472,7 +472,7 @@ static void forget_counts(void) {
   VG_(memset)(&scattered, 0, sizeof scattered);
 }
 
-/* In one piece, for other processes write there, too. */
+/* Writes the record with a single write, because other processes share the descriptor. */
 static void tell(const HChar *marker) {
   struct vg_stat found;
   if (instructions == 0 || VG_(fstat)(counts_fd, &found) != 0 || found.size > MOST_BYTES) return;
@@ -503,14 +503,14 @@ static void tell(const HChar *marker) {
 
 static void finish(Int status) { tell(NULL); }
 
-/* What its parent had done is its parent's; what that had in the cache is there. */
+/* A child starts with zero counts, but inherits its parent's cache contents. */
 static void begin_child(ThreadId thread) { forget_counts(); }
 
 #define COUNTS_FD "--counts-fd="
 
 /*
- * The program is about to become another, which begins with valgrind anew. Descriptors of valgrind's own are closed then,
- * and have other numbers after each start: it gets this one, and is told its number.
+ * An exec restarts valgrind, whose own descriptors are close-on-exec and get new numbers at each start. Keep the
+ * output descriptor open, and pass its current number in the options.
  */
 static void before_exec(void) {
   undecoded = 0;
@@ -565,7 +565,7 @@ static void print_debug_usage(void) { VG_(printf)("    (none)\n"); }
 
 static void begin(void) {
   if (counts_fd < 0) VG_(fmsg_bad_option)("--counts-fd", "it is needed\n");
-  /* From here on the program can't reach it. */
+  /* Move the descriptor out of the program's reach. */
   counts_fd = VG_(safe_fd)(counts_fd);
   for (UInt i = 0; i < geometry_count; i++) {
     struct geometry *geometry = &geometries[i];
