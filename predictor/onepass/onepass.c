@@ -40,7 +40,7 @@ extern XArray *VG_(args_for_valgrind);
 #define PAGE_SHIFT 12
 #define PAGE_LINES (1 << (PAGE_SHIFT - LINE_SHIFT))
 /* No further lines are written once the output exceeds this size. */
-#define MOST_BYTES (16 << 20)
+#define MAX_OUTPUT_BYTES (16 << 20)
 
 /* ---- First-level caches: 32 KiB in 8 ways ---- */
 
@@ -72,17 +72,17 @@ static inline Bool hits(UWord *cache, UWord line) {
 
 /* ---- Last-level caches: a stack for each set ---- */
 
-#define MOST_GEOMETRIES 4
-#define MOST_DEPTH 128
+#define MAX_GEOMETRIES 4
+#define MAX_DEPTH 128
 
 struct geometry {
   UInt sets, depth;
   UWord *lines;           /* `depth` lines per set, most recently used first */
-  ULong hits[MOST_DEPTH]; /* by depth */
+  ULong hits[MAX_DEPTH]; /* by depth */
   ULong misses;           /* deeper, or never seen */
 };
 
-static struct geometry geometries[MOST_GEOMETRIES];
+static struct geometry geometries[MAX_GEOMETRIES];
 static UInt geometry_count;
 
 /* Moves the line to the top of its stack. Returns its previous depth, or `geometry->depth` if it was absent. */
@@ -187,14 +187,14 @@ static struct page *page_of(UWord line) {
 static void renumber(void) {
   UInt **before = users;
   UInt kept = 0, count = next_use;
-  ULong *were = bits;
+  ULong *old_bits = bits;
   VG_(free)(tree);
   while (uses == 0 || 2 * line_count > uses) uses = uses == 0 ? FIRST_USES : 2 * uses;
   users = VG_(malloc)("onepass.users", uses * sizeof *users);
   bits = VG_(calloc)("onepass.bits", uses / 64, sizeof *bits);
   tree = VG_(calloc)("onepass.tree", (uses >> BLOCK_SHIFT) + 1, sizeof *tree);
   for (UInt use = 0; use < count; use++) {
-    if ((were[use / 64] >> (use % 64) & 1) == 0) continue;
+    if ((old_bits[use / 64] >> (use % 64) & 1) == 0) continue;
     users[kept] = before[use];
     *users[kept] = kept + 1;
     bits[kept / 64] |= 1ULL << (kept % 64);
@@ -203,7 +203,7 @@ static void renumber(void) {
   }
   next_use = kept;
   VG_(free)(before);
-  VG_(free)(were);
+  VG_(free)(old_bits);
 }
 
 #define NEVER 0xffffffffu
@@ -259,7 +259,7 @@ static ULong undecoded;
 static inline UInt deeper(UInt a, UInt b) { return a > b ? a : b; }
 
 /* Records an access that missed the L1. An access that spans two lines counts as the deeper of them. */
-static void reach(UWord line, UWord last) {
+static void record_l1_miss(UWord line, UWord last) {
   for (UInt i = 0; i < geometry_count; i++) {
     struct geometry *geometry = &geometries[i];
     UInt depth = depth_of(geometry, line);
@@ -280,7 +280,7 @@ static void fetch(Addr address, UWord size) {
   if (last != line) hit &= hits(code_cache, last);
   if (hit) return;
   code_misses++;
-  reach(line, last);
+  record_l1_miss(line, last);
 }
 
 static void touch(Addr address, UWord size) {
@@ -290,7 +290,7 @@ static void touch(Addr address, UWord size) {
   if (last != line) hit &= hits(data_cache, last);
   if (hit) return;
   data_misses++;
-  reach(line, last);
+  record_l1_miss(line, last);
 }
 
 /* ---- Instrumentation: valgrind passes each block of instructions once ---- */
@@ -432,8 +432,8 @@ static Int counts_fd = -1;
 static HChar text[64 << 10];
 static UInt length;
 
-static void say(const HChar *format, ...) PRINTF_CHECK(1, 2);
-static void say(const HChar *format, ...) {
+static void append(const HChar *format, ...) PRINTF_CHECK(1, 2);
+static void append(const HChar *format, ...) {
   va_list values;
   va_start(values, format);
   length += VG_(vsnprintf)(text + length, (Int)(sizeof text - length), format, values);
@@ -441,27 +441,27 @@ static void say(const HChar *format, ...) {
 }
 
 /* Appends a JSON array of counts, without its trailing zeros. */
-static void say_counts(const HChar *name, const ULong *counts, UInt count) {
+static void append_counts(const HChar *name, const ULong *counts, UInt count) {
   while (count > 0 && counts[count - 1] == 0) count--;
-  say("\"%s\":[", name);
-  for (UInt i = 0; i < count; i++) say(i == 0 ? "%llu" : ",%llu", counts[i]);
-  say("]");
+  append("\"%s\":[", name);
+  for (UInt i = 0; i < count; i++) append(i == 0 ? "%llu" : ",%llu", counts[i]);
+  append("]");
 }
 
-static void say_distances(const HChar *name, const struct distances *distances) {
-  say(",\"%s\":{", name);
-  say_counts("hits", distances->hits, BUCKETS);
-  say(",\"first\":%llu}", distances->first);
+static void append_distances(const HChar *name, const struct distances *distances) {
+  append(",\"%s\":{", name);
+  append_counts("hits", distances->hits, BUCKETS);
+  append(",\"first\":%llu}", distances->first);
 }
 
-static void say_word(const HChar *word) {
+static void append_word(const HChar *word) {
   for (UInt left = 100; left > 0 && *word != 0; left--, word++) {
     Bool is_plain = *word >= ' ' && *word <= '~' && *word != '"' && *word != '\\';
-    say("%c", is_plain ? *word : '?');
+    append("%c", is_plain ? *word : '?');
   }
 }
 
-static void forget_counts(void) {
+static void reset_counts(void) {
   lines_before = line_count;
   instructions = accesses = code_misses = data_misses = undecoded = 0;
   for (UInt i = 0; i < geometry_count; i++) {
@@ -473,38 +473,38 @@ static void forget_counts(void) {
 }
 
 /* Writes the record with a single write, because other processes share the descriptor. */
-static void tell(const HChar *marker) {
+static void write_record(const HChar *marker) {
   struct vg_stat found;
-  if (instructions == 0 || VG_(fstat)(counts_fd, &found) != 0 || found.size > MOST_BYTES) return;
+  if (instructions == 0 || VG_(fstat)(counts_fd, &found) != 0 || found.size > MAX_OUTPUT_BYTES) return;
   length = 0;
-  say("{\"format\":%d,\"pid\":%d,\"command\":\"", FORMAT, VG_(getpid)());
-  say_word(VG_(args_the_exename));
+  append("{\"format\":%d,\"pid\":%d,\"command\":\"", FORMAT, VG_(getpid)());
+  append_word(VG_(args_the_exename));
   for (Int i = 0; i < VG_(sizeXA)(VG_(args_for_client)) && i < 8; i++) {
-    say(" ");
-    say_word(*(HChar **)VG_(indexXA)(VG_(args_for_client), i));
+    append(" ");
+    append_word(*(HChar **)VG_(indexXA)(VG_(args_for_client), i));
   }
-  say("\",\"instructions\":%llu,\"accesses\":%llu", instructions, accesses);
-  say(",\"codeMisses\":%llu,\"dataMisses\":%llu,\"lines\":%u,\"stacks\":[", code_misses, data_misses, line_count - lines_before);
+  append("\",\"instructions\":%llu,\"accesses\":%llu", instructions, accesses);
+  append(",\"codeMisses\":%llu,\"dataMisses\":%llu,\"lines\":%u,\"stacks\":[", code_misses, data_misses, line_count - lines_before);
   for (UInt i = 0; i < geometry_count; i++) {
     const struct geometry *geometry = &geometries[i];
-    say("%s{\"sets\":%u,\"depth\":%u,", i == 0 ? "" : ",", geometry->sets, geometry->depth);
-    say_counts("hits", geometry->hits, geometry->depth);
-    say(",\"misses\":%llu}", geometry->misses);
+    append("%s{\"sets\":%u,\"depth\":%u,", i == 0 ? "" : ",", geometry->sets, geometry->depth);
+    append_counts("hits", geometry->hits, geometry->depth);
+    append(",\"misses\":%llu}", geometry->misses);
   }
-  say("]");
-  say_distances("streamed", &streamed);
-  say_distances("scattered", &scattered);
-  if (marker != NULL) say(",\"marker\":\"%s\"", marker);
-  else if (undecoded) say(",\"undecoded\":true");
-  say("}\n");
+  append("]");
+  append_distances("streamed", &streamed);
+  append_distances("scattered", &scattered);
+  if (marker != NULL) append(",\"marker\":\"%s\"", marker);
+  else if (undecoded) append(",\"undecoded\":true");
+  append("}\n");
   VG_(write)(counts_fd, text, (Int)length);
-  forget_counts();
+  reset_counts();
 }
 
-static void finish(Int status) { tell(NULL); }
+static void finish(Int status) { write_record(NULL); }
 
 /* A child starts with zero counts, but inherits its parent's cache contents. */
-static void begin_child(ThreadId thread) { forget_counts(); }
+static void begin_child(ThreadId thread) { reset_counts(); }
 
 #define COUNTS_FD "--counts-fd="
 
@@ -514,7 +514,7 @@ static void begin_child(ThreadId thread) { forget_counts(); }
  */
 static void before_exec(void) {
   undecoded = 0;
-  tell(NULL);
+  write_record(NULL);
   VG_(fcntl)(counts_fd, VKI_F_SETFD, 0);
   for (Int i = 0; i < VG_(sizeXA)(VG_(args_for_valgrind)); i++) {
     HChar **argument = VG_(indexXA)(VG_(args_for_valgrind), i);
@@ -527,8 +527,8 @@ static void before_exec(void) {
 
 static void before_call(ThreadId thread, UInt number, UWord *arguments, UInt count) {
   if (number == __NR_execve || number == __NR_execveat) before_exec();
-  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_BEGINS) tell("begin");
-  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_ENDS) tell("end");
+  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_BEGINS) write_record("begin");
+  else if (number == __NR_fsync && (UInt)arguments[0] == CALL_ENDS) write_record("end");
   else if (number == __NR_exit_group && (UInt)arguments[0] == 0) undecoded = 0;
 }
 
@@ -538,12 +538,12 @@ static void after_call(ThreadId thread, UInt number, UWord *arguments, UInt coun
 
 static Bool read_geometries(const HChar *value) {
   HChar *rest = (HChar *)value;
-  for (geometry_count = 0; geometry_count < MOST_GEOMETRIES; rest++) {
+  for (geometry_count = 0; geometry_count < MAX_GEOMETRIES; rest++) {
     struct geometry *geometry = &geometries[geometry_count++];
     geometry->sets = (UInt)VG_(strtoull10)(rest, &rest);
     if (geometry->sets == 0 || *rest++ != 'x') return False;
     geometry->depth = (UInt)VG_(strtoull10)(rest, &rest);
-    if (geometry->depth == 0 || geometry->depth > MOST_DEPTH) return False;
+    if (geometry->depth == 0 || geometry->depth > MAX_DEPTH) return False;
     if (*rest != ',') return *rest == 0;
   }
   return False;
