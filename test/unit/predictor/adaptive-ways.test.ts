@@ -15,7 +15,7 @@ function explore(measure: Curve, ways: number, options: AdaptiveOptions) {
     const next = nextWays(points(), ways, options);
     if (next === null) return { points: points(), order };
     order.push(next);
-    assert.ok(order.length < 1000, 'it ends');
+    assert.ok(order.length < 1000, 'sampling must end');
     samples.set(next, [...(samples.get(next) ?? []), measure(next)]);
   }
 }

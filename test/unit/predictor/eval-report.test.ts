@@ -76,7 +76,10 @@ describe('evaluate', () => {
     const methods = [interpolation];
     const { rows } = await evaluate({ train: null, test: SET, truth, methods, scenarios, resamples: 5 });
     const [row] = rows;
-    assert.ok(row?.method === interpolation.name && row.within.value < 1 / 2, 'most knees lie below 9');
+    assert.ok(
+      row?.method === interpolation.name && row.within.value < 1 / 2,
+      'most benchmarked knees are below 9 ways',
+    );
   });
 
   test('methods that differ only in their risk cost share one training per fold', async () => {
@@ -161,7 +164,7 @@ describe('evaluate', () => {
       assert.deepEqual([profiler, inputSize], ['run', curves[i]?.inputSize]);
       const [one = 0, all = 1] = points.map(({ seconds }) => seconds[0]);
       const truth = truthOf(curves[i] as FunctionCurve, GEOMETRY)?.slowdown[0] ?? 0;
-      assert.ok(Math.abs(one / all / truth - 1) < 0.1 && one !== truth, 'as it is, and noisy');
+      assert.ok(Math.abs(one / all / truth - 1) < 0.1 && one !== truth, 'the true ratio, with noise');
     }
   });
 
@@ -227,7 +230,7 @@ describe('evaluate', () => {
     const report = await evaluate({ train: null, test: SET, methods: LIGHT, resamples: 20 }, { now });
     const table = formatReport(report);
     for (const line of table.split('\n')) assert.ok([...line].length <= 80, line);
-    assert.equal(table.match(/^method /gm)?.length, 2 * SCENARIOS.length, 'a block a scenario');
+    assert.equal(table.match(/^method /gm)?.length, 2 * SCENARIOS.length, 'one block per scenario');
     const [row] = report.rows;
     assert.ok(row);
     const further = [...FURTHER_SCENARIOS, ...MACHINE_SCENARIOS].map((scenario) => ({

@@ -110,7 +110,11 @@ describe('summary', () => {
   test('confidence intervals resample whole functions, and depend only on the seed', () => {
     const summary = summarise(given, { seed: 7, resamples: 200 });
     assert.deepEqual(summary, summarise(given, { seed: 7, resamples: 200 }));
-    assert.deepEqual([summary.within.low, summary.within.high], [0.5, 1], 'f alone, g alone');
+    assert.deepEqual(
+      [summary.within.low, summary.within.high],
+      [0.5, 1],
+      'the bounds are the values of f and of g',
+    );
     const many = Array.from({ length: 30 }, (_, index) =>
       asked(`f${index}`, 1 + (index % 7), 3, index % 3 === 0),
     );
@@ -183,7 +187,7 @@ describe('questions', () => {
     const sizesOf = (mode: Scenario['mode']): (readonly number[])[] =>
       casesOf(mode, sizes, 1).map(({ asked, known }) => [asked, ...known].map(({ inputSize }) => inputSize));
     const fromMiddle = [1, 2, 16, 32].map((size) => [size, 8, 4]);
-    assert.deepEqual(sizesOf('assisted-middle-half'), fromMiddle, 'the half itself is not asked about');
+    assert.deepEqual(sizesOf('assisted-middle-half'), fromMiddle, 'the half size is evidence, not a target');
     assert.equal(sizesOf('assisted-1-half').length, 6 * 5 - 5 - 5, 'the smallest has no half');
     const near = ['assisted-x2', 'assisted-x4', 'assisted-x8', 'assisted-far'] as const;
     assert.deepEqual(

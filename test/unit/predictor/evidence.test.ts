@@ -133,7 +133,7 @@ describe('evidence', () => {
     assert.ok(fresh > 0.8 && fresh < 1);
     assert.ok(Math.abs((weightAt(10_000 + DAY) ?? 0) - fresh / 2) < 0.001);
     assert.ok((weightAt(10_001, 20) ?? 0) < fresh);
-    assert.equal(weightAt(10_000 + 30 * DAY), 0.125, 'better than nothing');
+    assert.equal(weightAt(10_000 + 30 * DAY), 0.125, 'the last benchmark keeps the minimum weight');
     const fresher = profile({ measuredAtMs: 20_000 });
     const again = evidenceOf([profile(), fresher], [runs(since, { change })], 10_000 + 30 * DAY);
     assert.deepEqual(

@@ -18,7 +18,7 @@ test('incomplete frames share one budget across streams, and a stream that excee
   assert.equal(budget.held, 10 * half.length);
   for (const stream of streams) if (stream.status === 'open') stream.abort(new Error('given up'));
   assert.equal((await Promise.all(frames)).filter((code) => code === 'TOO_LARGE').length, 40);
-  assert.equal(budget.held, 0, 'a stream that ends gives back what it held');
+  assert.equal(budget.held, 0, 'a closed stream releases its bytes');
 });
 
 test('reading a frame returns its bytes to the budget', async () => {

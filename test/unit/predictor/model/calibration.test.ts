@@ -75,7 +75,7 @@ describe('calibration', () => {
     const careful = choose();
     assert.equal(careful.ways, 16);
     assert.match(careful.why, /stay within 2\.5 % of the full cache, rather than 5 %, since misses may cost/);
-    assert.ok(choose(ran(0.1, [1, 16])).ways < 5, 'the program reads on, and misses cost next to nothing');
+    assert.ok(choose(ran(0.1, [1, 16])).ways < 5, 'cheap misses need few ways');
     assert.equal(choose(ran(4, [1, 16])).ways, 16);
   });
 });
@@ -100,5 +100,9 @@ test('the width of the band follows the uncertainty of the price of a miss', asy
 
   const timed = ran(4, [1, 4, 16], { inputSize: 200, profiler: 'resctrl', origin: 'benchmark' });
   const { quantiles } = model.predict([simulated, timed], 200, GEOMETRY);
-  assert.equal(new Set(quantiles.map(({ slowdown }) => slowdown[3])).size, 1, 'what was timed is a fact');
+  assert.equal(
+    new Set(quantiles.map(({ slowdown }) => slowdown[3])).size,
+    1,
+    'a timed point has no uncertainty',
+  );
 });

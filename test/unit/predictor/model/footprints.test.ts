@@ -13,9 +13,9 @@ test('the footprint at a size is the measured one, or is interpolated between th
   assert.equal(pagesAt(known, 1000), 400);
   assert.equal(Math.round(pagesAt(known, 2000) ?? 0), 566);
   assert.equal(Math.round(pagesAt(known, 316) ?? 0), 283);
-  assert.equal(Math.round(pagesAt(known, 8000) ?? 0), 1131, 'beyond the largest it goes on');
-  assert.equal(pagesAt(known, 8001), null, 'but not for ever');
+  assert.equal(Math.round(pagesAt(known, 8000) ?? 0), 1131, 'extrapolated beyond the largest size');
+  assert.equal(pagesAt(known, 8001), null, 'extrapolation ends at twice the largest size');
   assert.equal(pagesAt(known, 49), null);
-  assert.equal(pagesAt([ran(100, 200)], 110), null, 'one size has no line');
+  assert.equal(pagesAt([ran(100, 200)], 110), null, 'one size is too few to extrapolate');
   assert.equal(pagesAt([ran(100), ran(200)], 100), null);
 });

@@ -59,7 +59,7 @@ describe('the shipped model', () => {
       const truth = (seconds[0] ?? 0) / timeOf(bytesAt(50_000), 16, GEOMETRY);
       assert.ok(Math.abs((prediction.slowdown[ways - 1] ?? 0) - truth) < 1e-6, `${ways} ways`);
       const risk = exceedings(prediction, 1.05)[ways - 1];
-      assert.equal(risk, truth > 1.05 ? 1 : 0, `${ways} ways: a fact leaves no risk`);
+      assert.equal(risk, truth > 1.05 ? 1 : 0, `${ways} ways: a measured point has a risk of 0 or 1`);
     }
   });
 

@@ -36,7 +36,7 @@ describe('the baseline policies', () => {
     const cliff = [9, 9, 9, 9, 1, 1, 1, 1];
     const slope = [9, 8, 7, 6.5, 6, 5.5, 5, 4.5];
     assert.deepEqual(lookAhead([cliff, slope], 8), [5, 3]);
-    assert.deepEqual(lookAhead([cliff, slope], 5), [1, 4], 'it is out of reach');
+    assert.deepEqual(lookAhead([cliff, slope], 5), [1, 4], 'the cliff is out of reach');
   });
 
   test('LFOC confines streaming and light functions to one way', () => {
