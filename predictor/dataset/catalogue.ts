@@ -22,15 +22,15 @@ export function sourceName({ name, language }: CatalogueFunction): string {
 export async function readCatalogue(folder: string): Promise<readonly CatalogueFunction[]> {
   const path = join(folder, 'catalogue.json');
   const entries: unknown = JSON.parse(await readFile(path, 'utf8'));
-  if (!Array.isArray(entries)) throw new Error(`${path} is no list`);
+  if (!Array.isArray(entries)) throw new Error(`${path} must contain a JSON array`);
   const functions = entries.map((entry: unknown, index) => {
     if (!isFunction(entry))
-      throw new Error(`${path}: entry ${index + 1} is no function: ${JSON.stringify(entry)}`);
+      throw new Error(`${path}: entry ${index + 1} is not a valid function: ${JSON.stringify(entry)}`);
     return entry;
   });
   const names = functions.map(({ name }) => name);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw new Error(`${path}: ${twice} stands there twice`);
+  if (twice !== undefined) throw new Error(`${path}: the function "${twice}" is listed twice`);
   return functions;
 }
 

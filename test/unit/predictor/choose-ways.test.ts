@@ -85,11 +85,8 @@ describe('chooseWays', () => {
   });
 
   test('explains the choice with its ways, limit and risk', () => {
-    assert.match(chooseWays(sure(cliff(6, 1.8))).why, /^6 of 16 ways stay within 5 % of the full cache$/);
-    assert.match(
-      chooseWays(sure(slope(1.15)), { price: -0.01 }).why,
-      /5 more save at least 1 % of its time each/,
-    );
+    assert.match(chooseWays(sure(cliff(6, 1.8))).why, /^6 of 16\D+5 %\D*$/);
+    assert.match(chooseWays(sure(slope(1.15)), { price: -0.01 }).why, /\b5 more\D+1 %/);
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 

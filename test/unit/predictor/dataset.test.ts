@@ -186,11 +186,11 @@ describe('the catalogue', () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-catalogue-'));
     const entry = { name: 'a', language: 'c', kind: 'k', sizes: [1, 2] };
     const refused: readonly (readonly [unknown, RegExp])[] = [
-      [{}, /is no list/],
-      [[entry, { ...entry, name: 'A b' }], /entry 2 is no function/],
-      [[{ ...entry, language: 'rust' }], /entry 1 is no function/],
-      [[{ ...entry, sizes: [2, 2] }], /entry 1 is no function/],
-      [[entry, entry], /a stands there twice/],
+      [{}, /JSON array/],
+      [[entry, { ...entry, name: 'A b' }], /entry 2\b/],
+      [[{ ...entry, language: 'rust' }], /entry 1\b/],
+      [[{ ...entry, sizes: [2, 2] }], /entry 1\b/],
+      [[entry, entry], /"a".*twice/],
     ];
     try {
       for (const [text, error] of refused) {

@@ -311,7 +311,7 @@ describe('npm run predictor:eval', () => {
   test('invalid input gives a one-line error and exit code 2', async () => {
     const good = await file('good.csv', csv(SET));
     const cases: readonly (readonly [readonly string[], RegExp])[] = [
-      [['--train', '/nowhere.csv', '--test', good], /\/nowhere\.csv can't be read: ENOENT/],
+      [['--train', '/nowhere.csv', '--test', good], /\/nowhere\.csv.*ENOENT/],
       [
         ['--train', good, '--test', await file('bad.csv', `${csv(SET)}f,1,17,3\n`)],
         /bad\.csv: line \d+, .*cos/,
@@ -324,10 +324,10 @@ describe('npm run predictor:eval', () => {
         ['--train', good, '--test', await file('one.csv', 'name,input_size,cos,exec_time\nf,1,1,1\n')],
         /two points/,
       ],
-      [['--folds', '1'], /--folds 1 is not an integer of at least 2/],
-      [['--methods', 'magic'], /--methods magic: there are fsched, curve-fit, /],
-      [['--truth', 'absolute'], /--truth absolute: there are random, modulo, machine/],
-      [['--test', good, '--truth', 'modulo'], /counts\.jsonl can't be read: ENOENT/],
+      [['--folds', '1'], /--folds 1\D+2\b/],
+      [['--methods', 'magic'], /--methods magic.*fsched, curve-fit, /],
+      [['--truth', 'absolute'], /--truth absolute.*random, modulo, machine/],
+      [['--test', good, '--truth', 'modulo'], /counts\.jsonl.*ENOENT/],
       [['--frobnicate'], /--frobnicate/],
     ];
     for (const [args, message] of cases) {

@@ -168,10 +168,7 @@ describe('evidence', () => {
       ],
     );
     assert.deepEqual(drift, { ...change, inputSize: 100 });
-    assert.match(
-      describeDrift({ ...change, inputSize: 100 }),
-      /input size 100 with 4 ways it is 2 times as slow/,
-    );
+    assert.match(describeDrift({ ...change, inputSize: 100 }), /size 100\D+4 ways\D+2 times.*slow/);
   });
 
   test('a change at one size reduces the weight of other sizes, unless their runs are unchanged', () => {

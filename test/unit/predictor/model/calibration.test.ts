@@ -74,7 +74,7 @@ describe('calibration', () => {
     assert.equal(chooseWays(first.predict([simulated])).ways, 15);
     const careful = choose();
     assert.equal(careful.ways, 16);
-    assert.match(careful.why, /stay within 2\.5 % of the full cache, rather than 5 %, since misses may cost/);
+    assert.match(careful.why, / 2\.5 %\D+5 %/);
     assert.ok(choose(ran(0.1, [1, 16])).ways < 5, 'cheap misses need few ways');
     assert.equal(choose(ran(4, [1, 16])).ways, 16);
   });

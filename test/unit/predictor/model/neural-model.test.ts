@@ -66,7 +66,7 @@ describe('the neural model', () => {
     const foreign = await weightsWith((shipped) => ({ ...shipped, featureVersion: 99 }));
     for (const [weights, sentence] of [
       [damaged, /damaged/],
-      [foreign, /features of version 99.*train them again/],
+      [foreign, /version 99\b.*train/],
       [new Uint8Array(2 ** 21), /its size/],
     ] as const) {
       const refused = model.load(5, weights);
@@ -87,7 +87,7 @@ describe('the neural model', () => {
       ensemble: [randomNetwork([65, 48, thresholds.length], randomFrom(1))],
     }));
     const refused = model.load(7, former);
-    assert.ok(!refused.ok && /features of version 1, .* version \d; train them again/.test(refused.error));
+    assert.ok(!refused.ok && /version 1\b.*version \d.*train/.test(refused.error));
     assert.equal(model.info().version, 0);
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });

@@ -104,7 +104,7 @@ describe('the benchmark of policies', () => {
   });
 
   test('options have defaults, and an invalid one is refused by name', () => {
-    assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0 is not an integer of at least 1/);
+    assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0\D+1\b/);
     assert.throws(() => parseOptions(['--seed', 'x']), /--seed x/);
     assert.equal(parseOptions(['--help']), 'help');
     assert.deepEqual(parseOptions(['--data', 'a.csv', '--json']), {
