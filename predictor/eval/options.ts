@@ -24,26 +24,21 @@ export interface CliOptions {
 export const USAGE = `npm run predictor:eval -- [--train FILE.csv] [--test FILE.csv] [--json]
                           [--quick] [--folds N|all] [--seed N]
                           [--methods NAME[,NAME]] [--truth random|modulo|machine]
-Judges methods that predict how much cache a function needs, on functions that
-they have never seen.
-  (no files)  on the curves that ship: each function is left out in turn, then
-              each input size
-  --train     learn from these curves (default: those that ship)
-  --test      judge on these curves (default: those that ship); their functions
-              are not learned from. Both: name,input_size,cos,exec_time, with
-              the cache that it was measured on in FILE.json beside it:
-              {"geometry": {"ways": 16, "wayBytes": 131072}}, the default
-  --json      the report as JSON, with all confidence intervals
-  --quick     3 points and one execution only, 3 folds, no sizes left out
-  --folds     how often methods that are dear to train are trained; all: once
-              a function (default: 10)
-  --seed      of folds, pairs of sizes and confidence intervals (default: 1)
-  --methods   only these
-  --truth     the cache that choices are held against: random, where pages lie
-              by chance, as in real memory and in the tables (default), or
-              modulo, which places memory by its address, as cachegrind does;
-              or machine, where a miss costs another time for each function,
-              and runs in held ways tell it; from counts.jsonl beside --test`;
+Evaluates methods that predict a function's cache need, on functions that they have not seen.
+
+  (no files)  cross-validate on the bundled curves, leaving out functions and then input sizes
+  --train     training curves (default: the bundled ones)
+  --test      test curves (default: the bundled ones); their functions are excluded from training.
+              Both files have the columns name,input_size,cos,exec_time. FILE.json describes the
+              cache (default: {"geometry": {"ways": 16, "wayBytes": 131072}})
+  --json      print the report as JSON, with all confidence intervals
+  --quick     only 3-point and one-pass benchmarks, 3 folds, and no left-out sizes
+  --folds     folds for methods that are slow to train; all: one per function (default: 10)
+  --seed      seed for the folds, pairs of sizes and confidence intervals (default: 1)
+  --methods   evaluate only these methods
+  --truth     the true curves: random (default) for random page placement, as in real memory;
+              modulo for placement by address, as in cachegrind; machine for a different miss
+              cost per function. The last two need counts.jsonl beside the test curves`;
 
 /** @throws Error that names the invalid option */
 export function parseOptions(args: readonly string[], known: readonly Method[]): CliOptions | 'help' {
@@ -77,7 +72,7 @@ export function parseOptions(args: readonly string[], known: readonly Method[]):
 
 function truthNamed(name: string): TruthName {
   const truth = TRUTHS.find((each) => each === name);
-  if (truth === undefined) throw new Error(`--truth ${name}: there are ${TRUTHS.join(', ')}`);
+  if (truth === undefined) throw new Error(`--truth ${name}: expected one of ${TRUTHS.join(', ')}`);
   return truth;
 }
 
@@ -94,7 +89,7 @@ function methodsOf(text: string | undefined, known: readonly Method[]): readonly
   const names = text?.split(',').map((name) => name.trim());
   const unknown = names?.find((name) => !known.some((method) => method.name === name));
   if (unknown !== undefined) {
-    throw new Error(`--methods ${unknown}: there are ${known.map(({ name }) => name).join(', ')}`);
+    throw new Error(`--methods ${unknown}: expected one of ${known.map(({ name }) => name).join(', ')}`);
   }
   return known.filter(({ name }) => names?.includes(name) ?? true);
 }

@@ -29,14 +29,14 @@ const COLUMNS = [
   readonly cell: (row: ReportRow) => string;
 }[];
 
-const LEGEND = `error, p95   of the slowdown, % of the true one, mean and 95th percentile
+const LEGEND = `error, p95   relative error of the slowdown in %, mean and 95th percentile
 ways         |chosen - oracle's|, mean
 regret       lost against the oracle's choice, % of the full cache's time, mean
 within 5 %   % of choices whose true slowdown is within 5 % of the full cache
-ways ratio   all ways chosen by all that the oracle chose: the fewest within 5 %
+ways ratio   ways chosen / the oracle's ways (the fewest within 5 %)
 each         mean of the ratios of single choices
-runs         executions of benchmarks a question
-µs           a prediction, warm median
+runs         benchmark executions per question
+µs           median time per prediction, after warm-up
 band         % of true slowdowns in the 5-95 % band, where it has a width
 ±            half of the 95 % confidence interval, by bootstrap over functions`;
 

@@ -16,11 +16,11 @@ export const USAGE = `npm run bench:policy -- [--data FILE.csv] [--seed N] [--mi
                         [--json] [--svg FILE]
 Lets policies divide a cache among functions that run at once, and tells what
 these get done.
-  --data      curves to draw functions from (default: those that ship):
+  --data      curves to draw functions from (default: the bundled ones):
               name,input_size,cos,exec_time, with the cache in FILE.json beside
-              it, and what was counted in counts.jsonl if that is there
-  --seed      of mixes, folds and what was benchmarked (default: 1)
-  --mixes     drawn for each scenario (default: 40)
+              it, and optionally the raw counts in counts.jsonl
+  --seed      seed for the mixes, folds and benchmarked sizes (default: 1)
+  --mixes     number of mixes per scenario (default: 40)
   --folds     how often the model is trained, each time without the functions
               that it is asked about (default: 3)
   --arrivals  simulate whole servers instead; see --arrivals --help

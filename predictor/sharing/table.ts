@@ -2,9 +2,9 @@
 import type { Knowledge, Row } from './compare.ts';
 import { titleOf } from './scenarios.ts';
 
-const LEGEND = `STP      what functions get done of what each would alone, mean: 1 is best
-ANTT     how much slower they are, mean; 1 is best
-unfair   the largest slowdown by the smallest, mean over mixes; 1 is best
+const LEGEND = `STP      mean speed relative to running alone; 1 is best
+ANTT     mean slowdown; 1 is best
+unfair   largest slowdown / smallest, mean over mixes; 1 is best
 broken   % of functions that are slower than allowed
 of UCP   % of the throughput of UCP with the true curves
 ±        half of the 95 % confidence interval, over mixes`;

@@ -16,8 +16,8 @@ export interface Workload {
   /** The time without any memory stalls. */
   readonly busy: number;
   /**
-   * The stall time if 0, 1/8, 2/8 … ways of its most recently used lines are cached, up to twice the cache size. It is
-   * proportional to the rate at which the function inserts lines.
+   * The stall time if 0, 1/8, 2/8 … ways of its most recently used lines are cached, up to twice the cache size.
+   * It is proportional to the rate at which the function inserts lines.
    */
   readonly waiting: Float64Array;
 }
