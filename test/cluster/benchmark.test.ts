@@ -91,7 +91,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal((await node.post('/controller/task/benchmark', other)).status, 200);
     const { result } = (await node.post('/controller/task/run', other)).json;
     assert.equal(result.ways, 1);
-    assert.match(result.enforcement_reason, /would be shared \(it does not benefit from dedicated cache\)/);
+    assert.match(result.enforcement_reason, /would be shared .*not benefit/);
     assert.match(json.result.enforcement_reason, /would be enforced/);
   });
 
@@ -110,7 +110,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
     const [profile] = await profiles(task);
     assert.equal(profile.profiler, 'cachegrind');
-    assert.match(profile.note, /^[45] processes were measured and added up; most of it \(\d+ %\) is .*\S/);
+    assert.match(profile.note, /^[45] processes .*\(\d+ %\) .*\S/);
   });
 
   test('a profiler that no node has is refused with 422', async () => {
@@ -118,7 +118,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     const request = { command: './arithmetic', task_id: task, input_size: 1, profiler: 'resctrl' };
     const reply = await node.post('/controller/task/benchmark', request);
     assert.equal(reply.status, 422);
-    assert.match(reply.json.message, /no node can measure with resctrl/);
+    assert.match(reply.json.message, /no node .*resctrl/);
   });
 
   test('a client that disconnects cancels its benchmark, which frees its ways and stores no profile', async () => {

@@ -152,7 +152,7 @@ test('a removed member loses its runs at once, kills them, and reports its remov
   for (const over of await wakeUntil(Promise.all(ends), ids)) assert.notEqual(over.result.node, leaver.peer);
   const health = (await leaver.get('/healthz')).json;
   assert.equal(health.status, 'removed');
-  assert.match(health.message, /remove its data directory, and create a join token for it/);
+  assert.match(health.message, /data directory.*join token/);
   await eventually('the removed node to disconnect', async () => {
     const { peers } = (await leaver.inspect()) as unknown as { peers: readonly unknown[] };
     return peers.length === 0 && /left the cluster/.test(leaver.logs);

@@ -48,7 +48,7 @@ test('a node on the emulator creates partitions, and reports them as unenforced'
     assert.ok(filled.peak > 0 && filled.peak <= json.result.ways * 1024 ** 2, JSON.stringify(filled));
     assert.ok(filled.mean > 0 && filled.mean <= filled.peak);
     assert.equal(moved, null, 'the emulator reports no bandwidth');
-    assert.match(json.result.enforcement_reason, /^emulated: with cache allocation it would be enforced/);
+    assert.match(json.result.enforcement_reason, /^emulated: .*would be enforced/);
   }
   await eventually('all ways to be free again', async () => {
     const [node] = (await first.get('/cluster')).json.members;

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cases } from '../support/thorough.ts';
+import { Violation } from './checker.ts';
 import { HOSTILITIES } from './hostile.ts';
 import type { Dishonesty } from './sim-node.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
@@ -77,7 +78,9 @@ test('the simulator detects a disk that acknowledges a write before syncing it',
 });
 
 test('the simulator detects a vote that is forgotten on restart', () => {
-  assert.match(hunt('forgets the vote')?.failure?.message ?? '', /one vote a term|election safety/);
+  const failure = hunt('forgets the vote')?.failure;
+  assert.ok(failure instanceof Violation);
+  assert.ok(['one vote a term', 'election safety'].includes(failure.property), failure.message);
 });
 
 test('the simulator detects a disk that loses the last entry', () => {

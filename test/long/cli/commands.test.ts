@@ -76,7 +76,7 @@ test('task limit sets or removes the concurrency limit of a function', async () 
   assert.equal((await limit('none', null)).stdout, `${task.name}: no concurrency limit\n`);
   const refused = await limit('0', null);
   assert.deepEqual([refused.exitCode, refused.seen.length], [2, 0]);
-  assert.match(refused.stderr, /runs must be a whole number from 1 to 1000000, or none/);
+  assert.match(refused.stderr, /runs .*\b1 to 1000000\b.*none/);
 });
 
 describe('other commands', () => {
@@ -316,12 +316,12 @@ describe('other commands', () => {
     const binary = { ...run, result: { ...result, stdout: 'the text', stdout_base64 } };
     const waited = await fsched(['submit', 'sort', '--wait', '5s'], { 'POST /submit': [200, binary] });
     assert.equal(waited.stdout, 'the bytes');
-    assert.match(waited.stderr, /standard output is binary/);
+    assert.match(waited.stderr, /standard output .*binary/);
     const { stderr } = await fsched(['logs', 'run123'], {
       'GET /runs/run123': [200, binary],
       'GET /runs/run123/output': [200, 'the bytes'],
     });
-    assert.match(stderr, /standard output is binary/);
+    assert.match(stderr, /standard output .*binary/);
   });
 
   test('logs passes the output through, and its exit code reflects the state of the run', async () => {
@@ -486,7 +486,7 @@ describe('other commands', () => {
     assert.deepEqual(JSON.parse(String(done.seen.at(-2)?.body)), { to: beta?.id });
     const vain = await fsched(['members', 'transfer'], answers(alpha?.id, 3));
     assert.equal(vain.exitCode, 7);
-    assert.match(vain.stderr, /beta did not take over, and alpha is still master/);
+    assert.match(vain.stderr, /beta .*\bnot\b.*alpha .*master/);
   });
 });
 

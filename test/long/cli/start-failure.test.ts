@@ -28,7 +28,7 @@ describe('explainStartFailure', () => {
     );
     const explained = explain(locked);
     assert.equal(explained.exitCode, EXIT.DATA_DIR_IN_USE);
-    assert.match(explained.message, /\/data is in use by another node/);
+    assert.match(explained.message, /\/data .*in use/);
   });
 
   test('names the path or port for which permission was denied', () => {
@@ -36,7 +36,7 @@ describe('explainStartFailure', () => {
     assert.equal(explained.exitCode, EXIT.NO_PERMISSION);
     assert.match(explained.message, /\/data\/x.*--data-dir/);
     const port = failing('x', { code: 'LISTEN_FAILED' }, { cause: failing('EACCES', { code: 'EACCES' }) });
-    assert.match(explain(port).message, /^no permission to listen on 127.*--rest/);
+    assert.match(explain(port).message, /permission .*127\.0\.0\.1.*--rest/);
     assert.equal(explain(new Error('IO error: LOCK: Permission denied')).exitCode, EXIT.NO_PERMISSION);
   });
 

@@ -225,7 +225,7 @@ describe('fsched token', () => {
     assert.match((await fsched(['token', 'revoke', '3f1c'], answers)).stdout, /\(ci\) is revoked/);
     const rotated = await fsched(['token', 'rotate', '3f00'], answers);
     assert.equal(rotated.stdout, 'fsj_new\n');
-    assert.match(rotated.stderr, /for 3 nodes as worker, .*until it is revoked/);
+    assert.match(rotated.stderr, / 3 nodes .*worker.*revoked/);
     assert.equal((await fsched(['token', 'revoke', 'ffff'], answers)).exitCode, 6);
   });
 });

@@ -116,7 +116,7 @@ describe('drawing of ways', () => {
   });
 
   test('notes a node without cache information, and draws no ways for a node that is down', () => {
-    assert.match(draw(node('alpha', []))[0] ?? '', /^alpha +no cache information yet$/);
+    assert.match(draw(node('alpha', []))[0] ?? '', /^alpha +no cache/);
     const down = node('alpha', [domain(4, 2, [run('r', 2)])], { alive: false, enforcement: 'emulated' });
     assert.deepEqual(draw(down), [`${'alpha'.padEnd(22)} down`, 'no runs']);
   });

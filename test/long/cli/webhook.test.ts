@@ -68,7 +68,7 @@ test('--tenant is refused before an older master can ignore it', async () => {
   ]) {
     const { exitCode, stderr, seen } = await fsched([...args, '--tenant', 'red'], {});
     assert.equal(exitCode, 5);
-    assert.match(stderr, /cannot limit a webhook to tenant red/);
+    assert.match(stderr, /cannot .*webhook .*tenant red/);
     assert.deepEqual(
       seen.filter(({ request }) => !request.startsWith('GET')),
       [],

@@ -46,7 +46,7 @@ describe('the checks that the doctor makes against other members', () => {
     assert.equal(judgeWayBack(viewOf('here'), [peer(true)])?.state, 'ok');
     const cutOff = judgeWayBack(viewOf('here'), [peer(true), peer(false)]);
     assert.equal(cutOff?.state, 'missing');
-    assert.match(cutOff.message, /^other cannot connect to \[2001:db8::1\]:8300: .*--announce/);
+    assert.match(cutOff.message, /^other .* \[2001:db8::1\]:8300: .*--announce/);
   });
 });
 

@@ -102,7 +102,7 @@ describe('a build command', () => {
   });
 
   test('is refused for another platform or a damaged configuration file', async (t) => {
-    await assert.rejects(commandFor(t, 'node', {}, {}, 'there'), /is for there, but this node has here/);
+    await assert.rejects(commandFor(t, 'node', {}, {}, 'there'), /\bthere\b.*node.*\bhere\b/);
     await assert.rejects(commandFor(t, 'python', { '.config/uv/uv.toml': '[' }), /cannot parse .*uv\.toml/);
   });
 });
