@@ -14,7 +14,7 @@ const SWEEP_MS = 1000;
 /** Shares of the node's memory: what must remain available, and what unused processes may occupy. */
 const MIN_AVAILABLE_SHARE = 0.1;
 const MAX_UNUSED_SHARE = 0.5;
-/** Each process takes five descriptors of the daemon. */
+/** The limit on unused processes, each of which takes five of the daemon's descriptors. */
 const MAX_UNUSED = 512;
 /** Assumed until a process of the function has loaded. */
 const UNKNOWN_BYTES = 64 * 1024 ** 2;
@@ -82,8 +82,8 @@ export class ProcessPool {
   }
 
   /**
-   * Prefers a process that no function uses for direct calls, and then the most recently used, so that surplus processes
-   * expire. It also retires those with outdated secrets.
+   * Finds a process to reuse. It prefers one that no function uses for direct calls, and then the most recently used,
+   * so that surplus processes expire. It also retires processes with outdated secrets.
    */
   find(order: Dispatch, accepts: (process: HandlerProcess) => boolean): HandlerProcess | null {
     const [secrets, settings] = [secretsOf(order), settingsOf(order)];
@@ -174,7 +174,7 @@ export class ProcessPool {
     }
   }
 
-  /** Calls in progress finish first. */
+  /** Retires the processes of a deleted task. Calls in progress finish first. */
   forgetTask(taskId: string): void {
     for (const process of this.#all()) if (process.order.taskId === taskId) process.retire();
   }

@@ -2,9 +2,9 @@
 import type { Activity, HandlerProcess } from './handler-process.ts';
 import type { ProcessSample } from './process-port.ts';
 
-/** Older measurements fade over this much busy time, so a function that changes its behaviour is followed. */
+/** Measurements decay over this much busy time, so that the estimate follows changes in a function's behaviour. */
 const MEMORY_MS = 2000;
-/** The kernel updates its totals every few milliseconds, so less busy time says nothing. */
+/** The kernel updates its totals only every few milliseconds, so less busy time gives no usable estimate. */
 const MIN_BUSY_MS = 30;
 /**
  * The time until the daemon reads a response looks like waiting. A handler is taken to compute unless it waits longer
@@ -17,7 +17,7 @@ const GROWTH_CALLS = 4;
 const MIN_SHARE = 0.001;
 /** Processes read per round, because reading blocks the event loop. */
 const SAMPLED = 4;
-/** The largest process is forgotten by this factor per reading. */
+/** The peak memory estimate decays by this factor per reading. */
 const MEMORY_DECAY = 0.995;
 
 export type Metered = Pick<HandlerProcess, 'activity' | 'resident' | 'launchedAtMs' | 'owner'>;
@@ -30,14 +30,14 @@ export interface Estimate {
   /** How long a process takes to load, without fetching its code, and the CPU share of that time. */
   readonly startMs: number;
   readonly startShare: number;
-  /** Of its largest recent process. Null until it is measured. */
+  /** The memory of its largest recent process. Null until it is measured. */
   readonly memoryBytes: number | null;
 }
 
 interface Reading {
   activity: Activity;
   sample: ProcessSample | null;
-  /** The busy time that `takeCpus` has counted. */
+  /** The busy time that `takeCpuMs` has already reported. */
   reportedMs: number;
 }
 
@@ -72,7 +72,7 @@ export class UseMeter {
     return cpus / (concurrency * (this.#readings.size + Math.max(cpus, growth)));
   }
 
-  /** As last read; 0 before that. */
+  /** The memory of a process at its last reading, or 0 if it has had none. */
   memoryOf(process: Metered): number {
     return this.#readings.get(process)?.sample?.memoryBytes ?? 0;
   }

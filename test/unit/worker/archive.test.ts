@@ -29,7 +29,7 @@ describe('an archive', () => {
     const common = { path, fileName, entry: 'src/main.py', owner: null, check: () => undefined };
     return { ...common, directory };
   };
-  /** It is refused for the same reason when it is only looked at. */
+  /** Returns the error, after checking that validation without unpacking gives the same one. */
   const refused = async (content: Uint8Array, fileName = 'a.tar') => {
     const given = await order(content, fileName);
     const [done, looked] = [await unpack(given), await unpack({ ...given, directory: null })];
@@ -38,7 +38,7 @@ describe('an archive', () => {
     return done.error;
   };
 
-  /** Without filling the disk of who tests. */
+  /** Validates without unpacking, so that the test does not fill the disk. */
   const seen = async (content: Uint8Array, fileName: string) => {
     const looked = await unpack({ ...(await order(content, fileName)), directory: null });
     return looked.ok ? 'taken' : looked.error;
@@ -119,7 +119,7 @@ describe('an archive', () => {
   test('that unpacks to too much, or is none, is refused', async () => {
     const many = Array.from({ length: 10_001 }, (_, at) => file(`f${at}`));
     assert.match(await seen(await packTar(many), 'a.tar'), /more than 10000 files/);
-    // Gzip may be several, one after the other.
+    // A gzip file may consist of several concatenated members.
     const zeros = Buffer.alloc(60 * 1024 ** 2);
     const body = gzipSync(zeros, { level: 1 });
     const pieces: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** What is gossiped of a worker, from the kernel's groups on. */
+/** Tests the capacity that a worker gossips, starting from the resctrl groups. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';

@@ -1,4 +1,4 @@
-/** What is kept of the output of a program, and who reads the rest. */
+/** Tests how a program's output is captured, and how the excess is discarded. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import { eventually } from '../../support/eventually.ts';
 const MIB = 1024 ** 2;
 const LIMIT = 100_000;
 
-/** A program of the shell and its output, on a pipe as programs of runs have. */
+/** Runs a shell script with its output on a real pipe, as for a run. */
 async function withOutput<T>(
   source: string,
   isPipe: boolean,
@@ -41,7 +41,7 @@ async function withOutput<T>(
   }
 }
 
-/** Those that read for us. */
+/** Finds the `cat` processes that discard excess output. */
 async function findDrainers(): Promise<number[]> {
   const children = ((await listProcesses(0))?.entries ?? []).filter(
     ({ parent, alive }) => parent === process.pid && alive,

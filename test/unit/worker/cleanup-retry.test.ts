@@ -40,7 +40,7 @@ test('what can not be removed is moved aside, told, and tried again, less and le
     await clock.until(() => leftovers.trouble === null, 60_000);
     assert.deepEqual(await readdir(root), []);
     assert.deepEqual(clock.pending(), []);
-    // The next start finds what this one could not remove.
+    // The next start finds what this process could not remove.
     isStubborn = true;
     await mkdir(directory);
     await leftovers.remove(directory);

@@ -1,4 +1,4 @@
-/** Run by `crash.test.ts` and killed by it: a worker in the given directory with a program that outlives it. */
+/** `crash.test.ts` starts and kills this process: a worker in the given directory, with a program that outlives it. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';

@@ -55,7 +55,7 @@ describe('the start after a crash', () => {
   test('does not kill a process that has since got the number of a lost program', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const innocent = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' });
-    // A group without its leader: whose it was can't be told any more.
+    // A process group without its leader, which can no longer be attributed to a run.
     const leader = spawn('sh', ['-c', 'sleep 1000 >/dev/null & echo $!'], {
       detached: true,
       stdio: ['ignore', 'pipe', 'ignore'],

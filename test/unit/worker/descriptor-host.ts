@@ -1,4 +1,6 @@
-/** Run by `launch.test.ts` with descriptors that it must not pass on; prints what four programs at once have open. */
+/**
+ * `launch.test.ts` starts this with descriptors that must not leak. It prints what four concurrent programs have open.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,7 @@ import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { LaunchBench } from './launch-bench.ts';
 
 await using bench = await LaunchBench.create();
-// LevelDB opens its files without the mark, and new ones while the daemon runs.
+// LevelDB opens its files without O_CLOEXEC, and keeps opening new ones while the daemon runs.
 const store = await mkdtemp(join(tmpdir(), 'fsched-descriptors-'));
 const log = await openLevelLogStore({ directory: join(store, 'log') });
 const source = `

@@ -1,4 +1,4 @@
-/** What runs keep on disk, counted whatever they do to hide it. */
+/** The disk use of runs is measured even if they try to hide it. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
@@ -132,7 +132,7 @@ describe('what a run keeps on disk', {
     }));
 
   test('is known to be no whole count when time has cut it', async () => {
-    // All that is known of all processes: nothing takes longer.
+    // Walking /proc certainly takes longer than this timeout.
     const bounds = { files: null, ms: 5 };
     assert.equal((await measureTree('/', 'proc', bounds))?.isWhole, false);
     const people = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];

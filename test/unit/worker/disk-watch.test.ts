@@ -1,4 +1,4 @@
-/** When runs are counted, and which of them ends. */
+/** Tests when the disk use of runs is counted, and which run is killed. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { describe, test } from 'node:test';
@@ -14,16 +14,16 @@ const GIB = 1024 ** 3;
 
 const NOBODYS = { pid: 1, uid: null, reachesShared: true, readWrittenBytes: () => 0, startBytes: 0 };
 
-/** A disk and runs on it, as the test says. */
+/** A fake disk and runs on it, controlled by the test. */
 class Bench {
   readonly clock = new FakeClock();
   free = 100 * GIB;
   isLow = false;
-  /** On the tightest disk, where that is another one. */
+  /** The free space of the fullest disk, if that is not the disk of the runs. */
   otherFree: number | null = null;
   counts = 0;
   readonly counted: string[] = [];
-  /** Null: its count goes on for ever. */
+  /** Null means that the run's count never finishes. */
   readonly usages = new Map<string, RunUsage | null>();
   readonly ended: string[] = [];
   readonly #cancels = new Map<string, () => void>();
@@ -108,7 +108,7 @@ describe('runs on a disk with room', () => {
     bench.keep('a', 600 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.counts, 3);
-    // The less a run has left, the earlier it is counted.
+    // The closer a run is to its limit, the sooner it is counted.
     bench.free -= 250 * MIB;
     bench.keep('a', 850 * MIB);
     await bench.clock.pass(250);

@@ -1,6 +1,6 @@
 /**
- * Run by `exhausted.test.ts`, with few descriptors: takes all of them, does one thing, and says what came of it. What
- * rejects where nobody waits ends it, as it would a daemon.
+ * `exhausted.test.ts` starts this with a low descriptor limit. It uses up all descriptors, performs one operation and
+ * prints the result. An unhandled rejection ends it, as it would end a daemon.
  */
 import { closeSync, openSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -36,7 +36,7 @@ const deeds: Record<string, () => Promise<unknown>> = {
   tool: () => succeeds(['/bin/true'], {}),
 };
 
-/** Once while nothing is left, and once when all is well again. */
+/** Returns the result of an operation, or its error message. */
 async function attempt(deed: () => Promise<unknown>): Promise<unknown> {
   return deed().catch((error: Error) => error.message);
 }
@@ -44,13 +44,13 @@ async function attempt(deed: () => Promise<unknown>): Promise<unknown> {
 const [, , name = ''] = process.argv;
 const deed = deeds[name];
 if (deed === undefined) throw new Error(`there is no deed ${name}`);
-// Loaded when a first process is started.
+// Start one process first, because Node loads more code at the first spawn.
 await succeeds(['/bin/true'], {});
 const taken: number[] = [];
 try {
   for (;;) taken.push(openSync('/dev/null', 'r'));
 } catch {
-  // There is none left.
+  // All descriptors are in use.
 }
 const without = await attempt(deed);
 for (let turn = 0; turn < 20; turn++) await breathe();

@@ -1,4 +1,4 @@
-/** A machine without descriptors or processes: what a node can't do then it does later, and it goes on. */
+/** When descriptors or processes run out, operations fail cleanly and the node keeps running. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { describe, test } from 'node:test';

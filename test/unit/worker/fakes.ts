@@ -1,4 +1,4 @@
-/** A launcher whose programs end when the test says so. */
+/** A fake executor whose programs end when the test says so. */
 
 import type {
   Executor,
@@ -87,9 +87,9 @@ export class FakeLauncher implements Executor {
     this.calls.push('stop');
   }
 
-  /** Why no user is free; null: one is. */
+  /** If set, allocating a user fails with this reason. */
   noUser: string | null = null;
-  /** Attempts whose user was not given back. */
+  /** The attempts whose user has not been released. */
   readonly users = new Set<string>();
 
   async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {

@@ -9,7 +9,7 @@ import { MAX_CHUNK_BYTES, SendWindow } from '../../../protocols/stream/flow.ts';
 const TYPE = Buffer.from('text/plain');
 const NOTHING = Buffer.alloc(0);
 
-/** Its client never takes more by itself. */
+/** Opens a stream whose client always signals backpressure. */
 function open() {
   const seen = { signals: [] as StreamSignal[], timers: new Set<() => void>(), overdue: 0, ends: 0 };
   const client: CallStream = {

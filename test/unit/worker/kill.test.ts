@@ -8,7 +8,7 @@ import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive, LaunchBench, livingOf } from './launch-bench.ts';
 
-/** Starts a process that lives on in a session of its own, ignoring SIGTERM, and waits until it does. */
+/** A script that starts a child in its own session, which ignores SIGTERM. `up` resolves once the child is ready. */
 const daemonise = (options: { env?: string; cwd?: string } = {}) => `
   const { spawn } = require('node:child_process');
   const child = spawn(process.execPath, ['-e', "process.on('SIGTERM', () => {}); process.send('up'); process.disconnect(); setInterval(() => {}, 1000)"],
@@ -69,7 +69,7 @@ describe('the end of a run', () => {
 
   test('takes with it a program that goes on forking', async () => {
     await using bench = await LaunchBench.create();
-    // Each of a handful replaces itself by a child in a new session again and again.
+    // Several processes each keep replacing themselves with a child in a new session.
     const chain = 'setsid sh -c \'sh "$0" next\' "$0" &';
     const source = `if [ "$1" = next ]; then sleep 0.01; setsid sh "$0" next & exit; fi
       for i in 1 2 3 4; do setsid sh "$0" next & done; ${chain} echo up; sleep 1000`;
@@ -78,7 +78,7 @@ describe('the end of a run', () => {
     bench.worker.cancel(runId, 1);
     assert.equal((await bench.reported(runId)).state, 'cancelled');
     await bench.assertNothingLeft(runId);
-    // Were one left, it would have forked by now.
+    // A survivor would have forked by now.
     await new Promise((resolve) => setImmediate(resolve));
     assert.deepEqual(await livingOf(runId), []);
   });
@@ -116,7 +116,7 @@ describe('the end of a run', () => {
 
   test('comes for all runs when the worker stops, and nothing is reported', async () => {
     await using bench = await LaunchBench.create();
-    // It stays: the end of one that went by itself might be reported before the worker stops.
+    // The program keeps running, because one that exited might be reported before the worker stops.
     const runId = await bench.start(
       `${daemonise()} up.then(() => console.log('up')); setInterval(() => {}, 1000);`,
     );
@@ -142,7 +142,7 @@ test('the end of a run comes, and with it its directory goes, also where no proc
     await launcher.start();
     const filePath = join(directory, 'source');
     await writeFile(filePath, 'sleep 1000');
-    // A user whom nobody is, and whose number `spawn` refuses with an exception, as it does when memory runs out.
+    // `spawn` throws on this uid, as it does when memory runs out.
     const user = { user: { name: 'none', uid: 3_000_000_000, gid: 0 }, own: true, release: async () => {} };
     const kill = new AbortController();
     const order = {

@@ -1,4 +1,4 @@
-/** A worker with real processes in a directory of its own, for tests of what programs do. */
+/** A worker with real processes and its own directory, for tests of how programs behave. */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -32,15 +32,15 @@ export interface LaunchBenchOptions {
   readonly outputLimitBytes?: number;
   readonly searchPath?: string;
   readonly isolation?: Partial<IsolationOptions>;
-  /** @default accounts only */
+  /** @default ways are only accounted for */
   readonly partitions?: Partitions;
-  /** Of what the node keeps, which no program may see. @default [] */
+  /** Paths that no program may see. @default [] */
   readonly hidden?: readonly string[];
-  /** What runs may keep on disk. @default nobody looks */
+  /** The disk limits of runs. @default disk use is not watched */
   readonly disk?: DiskLimits;
-  /** Where its directory is made. @default the one for temporary files */
+  /** The parent of its directory. @default the system's temporary directory */
   readonly base?: string;
-  /** Of runs that are measured. @default none */
+  /** The instrument for profiling runs. @default none */
   readonly instrument?: Instrument;
   readonly functions?: () => FunctionServices;
 }
@@ -96,20 +96,20 @@ export class LaunchBench implements AsyncDisposable {
   static async create(options: LaunchBenchOptions = {}): Promise<LaunchBench> {
     const { domains } = await discoverTopology();
     const directory = await mkdtemp(join(options.base ?? tmpdir(), 'fsched-worker-'));
-    // Another user must pass through to what was opened for it.
+    // Other users must be able to traverse it to reach their run directories.
     await chmod(directory, 0o711);
     const bench = new LaunchBench(directory, { ...(domains[0] as LlcDomain), ways: 64 }, options);
     try {
       await bench.worker.start();
     } catch (error) {
-      // Else the test would wait for the launcher for ever, and not say why.
+      // Otherwise the running launcher would make the test hang without showing the error.
       await bench[Symbol.asyncDispose]();
       throw error;
     }
     return bench;
   }
 
-  /** Dispatches a task whose file holds `source`; the run's id is the value. */
+  /** Dispatches a task whose file holds `source`, and returns the run id. */
   async start(source: string | Uint8Array, changes: Partial<Dispatch> = {}): Promise<string> {
     const runId = changes.runId ?? `test${randomBytes(6).toString('hex')}`;
     this.#source = join(this.directory, `${runId}.source`);
@@ -142,8 +142,8 @@ export class LaunchBench implements AsyncDisposable {
   }
 
   /**
-   * Resolves with the standard output so far once it contains `part`. Of a program that ends by itself nothing may be
-   * held any more when this looks: it is for those that stay.
+   * Resolves with the standard output so far, once it contains `part`. Use it only for programs that keep running,
+   * because the worker may already have dropped one that has exited.
    */
   async written(runId: string, part: string): Promise<string> {
     for (;;) {
@@ -155,7 +155,7 @@ export class LaunchBench implements AsyncDisposable {
     }
   }
 
-  /** No process of the run is alive, and nothing of it is in the work directory. */
+  /** Asserts that the run has no live process and no directory. */
   async assertNothingLeft(runId: string): Promise<void> {
     assert.deepEqual(await livingOf(runId), []);
     const names = [...readNames(join(this.directory, 'work')), ...readNames(join(this.directory, 'open'))];
@@ -165,7 +165,7 @@ export class LaunchBench implements AsyncDisposable {
     );
   }
 
-  /** Twice is as good as once. */
+  /** Idempotent. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.worker.stop();
     await this.native?.[Symbol.asyncDispose]();
@@ -173,13 +173,13 @@ export class LaunchBench implements AsyncDisposable {
   }
 }
 
-/** On a disk that has room for everything. */
+/** Creates a watch for a disk that never runs low. */
 function watchOf(limits: DiskLimits): DiskWatch {
   const reserve = { look: async () => undefined, room: null };
   return new DiskWatch(limits, { reserve, readSpace, clock: systemClock, logger: silentLogger });
 }
 
-/** Pids that carry the run in their environment and aren't zombies. */
+/** The live processes that have the run's id in their environment. */
 export async function livingOf(runId: string): Promise<number[]> {
   const entries = (await listProcesses(0))?.entries ?? [];
   return entries
@@ -192,7 +192,7 @@ function readNames(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 
-/** False for a zombie, too. */
+/** False for a zombie. */
 export function isAlive(pid: number): boolean {
   return readProcess(pid)?.alive === true;
 }

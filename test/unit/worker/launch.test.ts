@@ -105,7 +105,7 @@ describe('launching a program', () => {
   test('hands no descriptor of the daemon on, not even one that it was given without the mark to close it', async () => {
     const host = fileURLToPath(new URL('./descriptor-host.ts', import.meta.url));
     const leaked = openSync('/etc/passwd', 'r');
-    // Node itself marks the descriptors below 16 at its start.
+    // Node itself sets close-on-exec on descriptors below 16 at startup.
     const extra: ('ignore' | number)[] = Array.from({ length: 40 }, (_, index) =>
       [20, 42].includes(index + 3) ? leaked : 'ignore',
     );

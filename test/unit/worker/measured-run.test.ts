@@ -19,7 +19,7 @@ const READ: Measurement = {
   processes: null,
 };
 
-/** What is reported of a run whose program ends with `exitStatus`. */
+/** Returns the report of a profiling run whose program exits with `exitStatus`. */
 async function measuredRun(
   reading: Outcome<Measurement, string>,
   exitStatus = 0,

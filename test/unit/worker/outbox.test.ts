@@ -35,7 +35,7 @@ describe('the outbox', () => {
     const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const outbox = new Outbox({ ...ports, deliver: async () => 'accepted' });
     for (let i = 0; i < 10; i++) await outbox.send(REPORT, new AbortController().signal);
-    // What a WeakRef was asked for stays until the turn is over.
+    // The target of a WeakRef is kept alive until the end of the current turn.
     for (let i = 0; i < 3; i++) {
       await setImmediate();
       collect();

@@ -1,4 +1,4 @@
-/** Pipes where there is no room to make any. */
+/** Tests the pipe pool on a full disk. */
 import assert from 'node:assert/strict';
 import { closeSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** The table of processes is long, and the event loop has other things to do. */
+/** Scanning a long process table must not block the event loop. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

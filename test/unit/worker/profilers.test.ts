@@ -120,7 +120,7 @@ describe('what a program leaves for the collector', () => {
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  /** What is read of a program that did `work` in the folder of its counts. */
+  /** Returns the reading after `work` has changed the directory of the counts, as a program could. */
   async function readingAfter(work: (folder: string) => Promise<unknown>) {
     const instrument = new CachegrindProfiler({ searchPath: '' }).instrument(measure);
     await instrument.wrap(['true'], directory, null);

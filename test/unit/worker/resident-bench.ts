@@ -69,7 +69,7 @@ export async function residentBench(options: LaunchBenchOptions) {
   async function open(order: Dispatch) {
     const logs: LogChunk[] = [];
     const site = openSite(node.bench.worker.sites, order, (chunk) => logs.push(chunk));
-    /** Like a router, it sends a call again that has only queued. */
+    /** Like a router, it resends a call that was queued but not started. */
     const call = async (code: string, requestId: string = randomUUID()): ReturnType<Site['call']> => {
       const result = await site.call({
         requestId,

@@ -1,4 +1,4 @@
-/** Secrets on their last way: real programs read them, and nobody else. */
+/** A real program can read its secret files, and no other run can. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -22,7 +22,7 @@ const HOST = fileURLToPath(new URL('./crash-host.ts', import.meta.url));
 
 const bench = (isolation: Partial<IsolationOptions>) =>
   LaunchBench.create({ isolation: { limits: UNLIMITED, ...isolation } });
-/** The places in memory of a node's runs: of the one directory for them, or of the other. */
+/** The two possible in-memory directories for a node's secrets, one for each parent of run directories. */
 const memoryOf = ({ directory }: LaunchBench): string[] =>
   ['work', 'open'].map((name) => join('/dev/shm', `fsched-${tagOf(join(directory, name))}`));
 const isThere = (paths: readonly string[], ...more: string[]): boolean =>

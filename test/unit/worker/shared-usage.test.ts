@@ -1,4 +1,4 @@
-/** When places where everybody may write are counted, and what stays known of them. */
+/** Tests when world-writable directories are counted, and which results are retained. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SharedCensus } from '../../../node/worker/quota/shared-usage.ts';
@@ -32,7 +32,7 @@ class Bench {
       measure: async (place, people) => {
         this.counts.push(place);
         const isLarge = place === '/large';
-        // Others have filled it.
+        // Other users have filled it, so the count is slow.
         if (isLarge) await new Promise<void>((resolve) => this.clock.after(10_000, resolve));
         const isWhole = !isLarge || this.isWhole;
         return new Map(people.map(({ name }) => [name, { bytes: MIB, files: 1, isWhole }]));

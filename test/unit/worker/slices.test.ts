@@ -1,4 +1,6 @@
-/** What programs leave and say of themselves is dealt with in slices, however much it is: counted, not timed. */
+/**
+ * Large amounts of a program's files and /proc data are processed in slices. The tests count work and measure no time.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
@@ -14,7 +16,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 
 const MIB = 1024 ** 2;
 
-/** Also for who imported the function by its name. */
+/** Spies on a function of a built-in module, including its named imports. */
 function watch(context: TestContext, what: object, name: string, see: (result: unknown) => void): void {
   const object = what as Record<string, (...args: unknown[]) => unknown>;
   const original = object[name] as (...args: unknown[]) => unknown;
@@ -30,7 +32,7 @@ function watch(context: TestContext, what: object, name: string, see: (result: u
   });
 }
 
-/** The most that was counted in one turn of the event loop while `work` went on. */
+/** Returns the largest count within one turn of the event loop while `work` runs. */
 async function mostInOneTurn(work: () => Promise<unknown>, count: { value: number }): Promise<number> {
   let most = 0;
   const turn = () => {
@@ -44,7 +46,7 @@ async function mostInOneTurn(work: () => Promise<unknown>, count: { value: numbe
   return Math.max(most, count.value);
 }
 
-/** Sleepers with an environment of 1.8 MiB each: no variable may have more than 128 KiB. */
+/** Starts sleeping processes with 1.8 MiB of environment each, split because a variable is limited to 128 KiB. */
 async function crowd(size: number): Promise<ChildProcess[]> {
   const env: Record<string, string> = { PATH: process.env.PATH ?? '' };
   for (let i = 0; i < 15; i += 1) env[`LARGE_${i}`] = 'x'.repeat(120 * 1024);

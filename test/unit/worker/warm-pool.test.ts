@@ -1,4 +1,4 @@
-/** Which processes stand ready, for how long, and at what expense: with processes that are only said to be there. */
+/** Tests the warm pool's size, expiry and eviction, with fake processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
@@ -20,7 +20,7 @@ const orderOf = (taskId: string, changes: Partial<LaunchOrder> = {}): LaunchOrde
 
 function setUp(options: WarmPoolOptions = {}) {
   const clock = new FakeClock();
-  /** Of those that are alive, by pid. */
+  /** The live processes, by pid. */
   const living = new Map<number, { readonly taskId: string; readonly asked: string[] }>();
   const world = { canWarm: true, started: 0 };
   const pool = new WarmPool(options, {

@@ -1,4 +1,4 @@
-/** Processes that stand ready: what a program sees is what it sees when it is started for its run. */
+/** A program in a pre-warmed process sees the same as in a cold start. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
@@ -21,7 +21,7 @@ console.log(JSON.stringify({
   cwd: process.cwd(), again: fs.readFileSync('/dev/stdin', 'utf8'), own: typeof globalThis.require,
   env: { ...process.env }, files: fs.readdirSync('.'), path: process.argv[1] }));`;
 
-/** Runs it until a process stood ready for it; gives the first run of all, and the first of these. */
+/** Repeats a run until it starts warm. Returns the first cold run and the first warm run. */
 async function coldAndWarm(bench: LaunchBench, source: string, changes: Partial<Dispatch>) {
   const taskId = `t${randomInt(2 ** 40)}`;
   const run = () => bench.run(source, { warm: 1, taskId, ...changes });

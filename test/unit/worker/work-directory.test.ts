@@ -12,7 +12,7 @@ import { makeWorkDirectory } from '../../../node/worker/workspace/work-directory
 
 const NOBODY = 65534;
 
-/** Exchanges a directory for a link to another one, again and again (renameat2 with RENAME_EXCHANGE). */
+/** Keeps swapping a directory with a link to another one (renameat2 with RENAME_EXCHANGE). */
 const SWAPPER = `
 import ctypes, os, sys
 libc = ctypes.CDLL(None, use_errno=True)
@@ -59,7 +59,7 @@ describe('working directories', () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     const directory = join(root, 'r-1');
     try {
-      // Far beyond the longest path (PATH_MAX is 4,096 bytes), so it is made step by step.
+      // The tree is far deeper than PATH_MAX (4,096 bytes), so it is created one level at a time.
       const script = `
         const fs = require('node:fs');
         fs.mkdirSync(process.argv[1]);
@@ -134,7 +134,7 @@ describe('working directories', () => {
         import(${JSON.stringify(module)}).then(({ removeTree }) => removeTree(root))
           .then(() => console.log(fs.existsSync(root) ? 'there' : 'gone'));
       `;
-      // Root may do everything, so that the permissions would be no obstacle.
+      // Run as an ordinary user, because permissions do not restrict root.
       const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {};
       const { stdout, stderr } = spawnSync(process.execPath, ['-e', script], {
         ...user,
@@ -152,7 +152,7 @@ describe('working directories', () => {
   });
 });
 
-/** A guess that is good enough to tell why the test can't be run. */
+/** An approximate check, used only to explain why the test is skipped. */
 function isWorldReadable(path: string): boolean {
   try {
     accessSync(path, constants.R_OK);

@@ -1,4 +1,4 @@
-/** A real worker whose programs, files and master are the test's. */
+/** A real worker with fake programs, files and master. */
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
