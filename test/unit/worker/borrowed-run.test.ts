@@ -50,7 +50,7 @@ describe('durable runs on resident processes', () => {
     assert.equal((await run(order, 'n')).value, 1);
   });
 
-  test('some runs need another process, and a deleted function keeps none', async () => {
+  test('incompatible runs get a new process, and deleting a function stops its processes', async () => {
     const order = await node.define('python');
     await run(order, 'n');
     const inputs = [{ name: 'data', ...(await node.store('x')) }];
@@ -69,7 +69,7 @@ describe('durable runs on resident processes', () => {
     await eventually('its process ends', () => !isAlive(pid));
   });
 
-  test('an instance adopts the process of a run, and lends it only while it is idle', async () => {
+  test('an instance adopts the process of a run, and runs can use it only while it is idle', async () => {
     const order = await node.define('python');
     await run(order, 'n');
     await using instance = await node.open(order);

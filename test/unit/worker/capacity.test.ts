@@ -8,7 +8,7 @@ import { Rig, take } from '../llc/partitions-rig.ts';
 const MiB = 1024 ** 2;
 
 for (const emulated of [false, true]) {
-  test(`tells where each way is, who has it, and what is filled, ${emulated ? 'emulated' : 'held'}`, async () => {
+  test(`capacity lists each run's ways, the masks and the cache occupancy, ${emulated ? 'emulated' : 'enforced'}`, async () => {
     await using rig = new Rig({
       machine: { shareableBits: 0xc00, closids: 4 },
       manager: { emulated },
@@ -54,7 +54,7 @@ for (const emulated of [false, true]) {
   });
 }
 
-test('tells of a node without cache allocation that its runs are counted', async () => {
+test('a node without cache allocation reports the ways of its runs as counted only', async () => {
   const topology = { domains: [{ id: 0, cpus: [0], ways: 8, wayBytes: 1 }] };
   await using partitions = new UnenforcedPartitions({ reason: 'no CAT here' }, { topology });
   await partitions.acquire({ runId: 'r', attempt: 1, domain: 0, ways: 3, sensitive: true });

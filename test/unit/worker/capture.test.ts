@@ -52,7 +52,7 @@ async function findDrainers(): Promise<number[]> {
   return children.filter((_, index) => names[index] === 'cat\n').map(({ pid }) => pid);
 }
 
-test('a flood of output passes the event loop by once enough of it is kept, and the program ends as ever', () =>
+test('output beyond the limit bypasses the event loop, and the program exits normally', () =>
   withOutput(`head -c ${200 * MIB} /dev/zero`, true, async (capture, reader, exited) => {
     assert.deepEqual(await exited, [0, null]);
     const { bytes, truncated } = await capture.drain(systemClock);
@@ -61,29 +61,29 @@ test('a flood of output passes the event loop by once enough of it is kept, and 
     assert.deepEqual(await findDrainers(), []);
   }));
 
-test('a flood on what is no pipe is read to its end', () =>
+test('output beyond the limit is read to its end if the stream is not a pipe', () =>
   withOutput(`head -c ${20 * MIB} /dev/zero`, false, async (capture, reader, exited) => {
     assert.deepEqual(await exited, [0, null]);
     const { bytes, truncated } = await capture.drain(systemClock);
     assert.deepEqual([bytes.length, truncated, reader.bytesRead], [LIMIT, true, 20 * MIB]);
   }));
 
-test('who reads for us may die, and the program does not', () =>
+test('the program survives if the process that discards its output dies', () =>
   withOutput('yes & wait', true, async (capture, reader, exited) => {
-    const [pid = 0] = await eventually('who reads', async () => {
+    const [pid = 0] = await eventually('the drainer starts', async () => {
       const found = await findDrainers();
       return found.length > 0 && found;
     });
     process.kill(pid, 'SIGKILL');
-    await eventually('that it is read here', async () => reader.bytesRead > MIB);
-    assert.equal(await Promise.race([exited, null]), null, 'it goes on');
+    await eventually('this process reads again', async () => reader.bytesRead > MIB);
+    assert.equal(await Promise.race([exited, null]), null, 'the program keeps running');
     assert.equal(capture.from(0).length, LIMIT);
     reader.destroy();
   }));
 
-test('who reads for us goes with the pipe, though somebody still writes', () =>
+test('the process that discards output is stopped when the pipe is closed, even if a writer remains', () =>
   withOutput('yes', true, async (capture) => {
-    await eventually('who reads', async () => (await findDrainers()).length > 0);
+    await eventually('the drainer starts', async () => (await findDrainers()).length > 0);
     assert.equal((await capture.drain(systemClock)).truncated, true);
-    await eventually('its end', async () => (await findDrainers()).length === 0);
+    await eventually('the drainer exits', async () => (await findDrainers()).length === 0);
   }));

@@ -10,7 +10,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../support/small-disk.ts';
 
-test('what can not be removed is moved aside, told, and tried again, less and less often', async () => {
+test('a directory that cannot be removed is moved aside, reported, and retried with backoff', async () => {
   const root = await mkdtemp(join(tmpdir(), 'fsched-left-'));
   try {
     const clock = new FakeClock();
@@ -18,7 +18,7 @@ test('what can not be removed is moved aside, told, and tried again, less and le
     let tries = 0;
     const remove = async (path: string): Promise<void> => {
       tries += 1;
-      if (isStubborn) throw new Error('it withstands');
+      if (isStubborn) throw new Error('removal failed');
       await removeTree(path);
     };
     const leftovers = new CleanupRetry({ clock, logger: silentLogger, remove });
@@ -27,7 +27,7 @@ test('what can not be removed is moved aside, told, and tried again, less and le
     await writeFile(`${directory}.pid`, '');
     await leftovers.remove(directory);
     assert.deepEqual(await readdir(root), ['.left-r-1-0'], 'another attempt may take the name');
-    assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'nor may its user');
+    assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'its user cannot enter it');
     assert.match(
       leftovers.trouble ?? '',
       /^a directory of a finished run can't be removed, such as .*\.left-r-1/,
@@ -58,12 +58,14 @@ test('what can not be removed is moved aside, told, and tried again, less and le
   }
 });
 
-describe('what can not even be moved, on a disk without a file to be had', { skip: NO_SMALL_DISK }, () => {
+describe('a directory that cannot be moved aside because the disk has no free inodes', {
+  skip: NO_SMALL_DISK,
+}, () => {
   const setUp = async (disk: SmallDisk) => {
     const clock = new FakeClock();
     const state = { isStubborn: true };
     const remove = async (path: string): Promise<void> => {
-      if (state.isStubborn) throw new Error('it withstands');
+      if (state.isStubborn) throw new Error('removal failed');
       await removeTree(path);
     };
     const leftovers = new CleanupRetry({ clock, logger: silentLogger, remove });
@@ -79,7 +81,7 @@ describe('what can not even be moved, on a disk without a file to be had', { ski
     return { clock, state, leftovers, directory };
   };
 
-  test('is moved and removed once there is room', async () => {
+  test('is moved and removed once there is space', async () => {
     using disk = new SmallDisk(1024 ** 2, 20);
     const { clock, state, leftovers } = await setUp(disk);
     state.isStubborn = false;
@@ -87,7 +89,7 @@ describe('what can not even be moved, on a disk without a file to be had', { ski
     assert.deepEqual(await readdir(disk.path), []);
   });
 
-  test('is left alone when another attempt has its name by then', async () => {
+  test('is left alone if another attempt has reused its name', async () => {
     using disk = new SmallDisk(1024 ** 2, 20);
     const { clock, leftovers, directory } = await setUp(disk);
     await removeTree(directory);

@@ -3,13 +3,13 @@ import { test } from 'node:test';
 import { CoRunnerTracker } from '../../../node/worker/co-runners.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('neighbours count for as long as they are in the same cache, also those that come later', () => {
+test('co-runners are averaged over the time that they share the cache, including those that start later', () => {
   const clock = new FakeClock();
   const company = new CoRunnerTracker(clock);
   const [long, elsewhere] = [company.enter(0), company.enter(1)];
   clock.advance(100);
   const short = company.enter(0);
-  assert.equal(company.enter(0)(), 2, 'of one that takes no time');
+  assert.equal(company.enter(0)(), 2, 'a program of zero duration gets the current count');
   clock.advance(100);
   assert.equal(short(), 1);
   clock.advance(200);

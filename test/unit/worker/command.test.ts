@@ -21,7 +21,7 @@ describe('splitCommand', () => {
     for (const [text, words] of cases) assert.deepEqual(splitCommand(text), { ok: true, value: words }, text);
   });
 
-  test('gives back every quoted word as it was', () => {
+  test('returns every quoted word unchanged', () => {
     const word = fc.string({ unit: 'binary' }).filter((text) => !/\p{Cc}/u.test(text) && text.isWellFormed());
     fc.assert(
       fc.property(fc.array(word, { minLength: 1, maxLength: 4 }), (args) => {
@@ -30,7 +30,7 @@ describe('splitCommand', () => {
     );
   });
 
-  test('refuses what only a shell could do, and says what to do instead', () => {
+  test('rejects syntax that needs a shell, and suggests an alternative', () => {
     const cases: [string, RegExp][] = [
       ['', /empty; write the program/],
       ['   ', /empty/],
@@ -67,7 +67,7 @@ describe('splitCommand', () => {
 });
 
 describe('resolveProgram', () => {
-  test('finds programs in PATH and in the working directory, and tells why not', async () => {
+  test('finds programs in PATH and in the working directory, or explains why not', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-path-'));
     try {
       await mkdir(join(root, 'one/both'), { recursive: true });
@@ -84,7 +84,11 @@ describe('resolveProgram', () => {
       const path = `relative::${join(root, 'one')}:${join(root, 'two')}:/nowhere`;
       const find = (name: string) => resolveProgram(name, path, root);
       assert.deepEqual(await find('plain'), { ok: true, value: join(root, 'two/plain') });
-      assert.deepEqual(await find('both'), { ok: true, value: join(root, 'two/both') }, 'no directory');
+      assert.deepEqual(
+        await find('both'),
+        { ok: true, value: join(root, 'two/both') },
+        'a directory is skipped',
+      );
       assert.deepEqual(await find('./two/both'), { ok: true, value: join(root, 'two/both') });
       const failures: [string, string, RegExp][] = [
         ['none', 'NOT_FOUND', /"none" was not found in the PATH.*install it/],

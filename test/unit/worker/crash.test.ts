@@ -25,8 +25,8 @@ async function restart(directory: string): Promise<void> {
   await launcher.stop();
 }
 
-describe('the start after a crash', () => {
-  test('kills what the programs of the last start left and removes their directories', async () => {
+describe('startup after a crash', () => {
+  test("kills the previous daemon's programs and removes their directories", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const runId = `crash${randomBytes(6).toString('hex')}`;
     const host = spawn(process.execPath, [HOST, directory, runId], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -52,7 +52,7 @@ describe('the start after a crash', () => {
     }
   });
 
-  test('does not kill a process that has since got the number of a lost program', async () => {
+  test('does not kill a process that has reused the pid of a lost program', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const innocent = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' });
     // A process group without its leader, which can no longer be attributed to a run.

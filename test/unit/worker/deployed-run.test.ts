@@ -39,7 +39,7 @@ for (const [mode, isolation, skip] of [
     assert.match((await node.run({ ...moved, outputs: ['out'] })).error ?? '', /symbolic link/);
   });
 
-  test(`a handler has the layout of its author, ${mode}`, { skip }, async () => {
+  test(`a handler sees the directory layout of its source, ${mode}`, { skip }, async () => {
     await using node = await functionBench({ isolation });
     const code = await node.deploy({
       'app.mjs': `import fs from 'node:fs'; import n from '#dep'; import * as model from './models/deep/a.mjs';

@@ -41,10 +41,10 @@ async function rooted<T>(work: (root: string) => Promise<T>): Promise<T> {
 const near = (bytes: number | undefined, expected: number): void =>
   assert.ok(bytes !== undefined && Math.abs(bytes - expected) < MIB / 2, `${bytes}, not about ${expected}`);
 
-describe('what a run keeps on disk', {
+describe('the disk use of a run', {
   skip: !(await canMeasure()) && 'there is no find of findutils',
 }, () => {
-  test('is counted in blocks, once for each file, and in names, without what links point to', () =>
+  test('counts allocated blocks once per file, counts every name, and does not follow links', () =>
     rooted(async (root) => {
       for (const run of ['a-1', 'b-1', 'c-1']) mkdirSync(join(root, run));
       await writeFile(join(root, 'large'), Buffer.alloc(8 * MIB));
@@ -61,7 +61,7 @@ describe('what a run keeps on disk', {
       assert.deepEqual([a?.files, b?.files, c?.files], [3, 4, 101]);
     }));
 
-  test('is counted far below the longest path', () =>
+  test('is counted in trees deeper than PATH_MAX', () =>
     rooted(async (root) => {
       const script = `
         const fs = require('node:fs');
@@ -77,7 +77,7 @@ describe('what a run keeps on disk', {
       spawnSync('rm', ['-rf', join(root, 'r-1')]);
     }));
 
-  test('is counted in directories that the program has closed', () =>
+  test('is counted in directories that the program made unreadable', () =>
     rooted(async (root) => {
       mkdirSync(join(root, 'r-1/closed/inside'), { recursive: true });
       await writeFile(join(root, 'r-1/closed/inside/file'), Buffer.alloc(2 * MIB));
@@ -87,7 +87,7 @@ describe('what a run keeps on disk', {
       chmodSync(join(root, 'r-1/closed'), 0o700);
     }));
 
-  test('is counted while it is held open without a name, once', () =>
+  test('counts a deleted file that is still open, only once', () =>
     rooted(async (root) => {
       const path = join(root, 'file');
       await writeFile(path, Buffer.alloc(2 * MIB));
@@ -103,7 +103,7 @@ describe('what a run keeps on disk', {
       closeSync(other);
     }));
 
-  test('is counted while it hangs in a mapping alone', { skip: NO_MAPPINGS }, () =>
+  test('counts a deleted file that is only memory-mapped', { skip: NO_MAPPINGS }, () =>
     rooted(async (root) => {
       const child = spawn('python3', ['-c', MAPPER, join(root, 'file'), '3']);
       try {
@@ -117,7 +117,7 @@ describe('what a run keeps on disk', {
     }),
   );
 
-  test('is counted up to a bound, whatever names there are of however few files', () =>
+  test('stops counting at the file limit, even if all names are links to one file', () =>
     rooted(async (root) => {
       mkdirSync(join(root, 'r-1'));
       await writeFile(join(root, 'r-1/file'), '');
@@ -131,7 +131,7 @@ describe('what a run keeps on disk', {
       assert.deepEqual([shared?.get('r-1')?.isWhole, shared?.get('r-1')?.files], [false, 101]);
     }));
 
-  test('is known to be no whole count when time has cut it', async () => {
+  test('is marked as incomplete if the count times out', async () => {
     // Walking /proc certainly takes longer than this timeout.
     const bounds = { files: null, ms: 5 };
     assert.equal((await measureTree('/', 'proc', bounds))?.isWhole, false);

@@ -78,7 +78,7 @@ function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependenc
   };
 }
 
-describe('runs on a disk with room', () => {
+describe('runs on a disk with free space', () => {
   test('idle pre-warmed processes are counted rarely, unless the disk fills', async () => {
     const bench = new Bench();
     let isIdle = true;
@@ -94,7 +94,7 @@ describe('runs on a disk with room', () => {
     assert.equal(bench.counts, 3);
   });
 
-  test('are counted now and then, and at once when much of it goes; a run beyond its limit ends', async () => {
+  test('are counted periodically and when free space drops, and are killed above their limit', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.run('b');
@@ -126,7 +126,7 @@ describe('runs on a disk with room', () => {
     assert.equal(bench.ended.length, 1, 'once');
   });
 
-  test('take turns when they are many, and are all counted once enough has gone over several turns', async () => {
+  test('are counted in turns when there are many, and all at once after enough space is consumed', async () => {
     const bench = new Bench();
     for (let index = 0; index < 48; index++) bench.run(`r${index}`);
     await bench.clock.pass(300);
@@ -139,7 +139,7 @@ describe('runs on a disk with room', () => {
     assert.equal(bench.counted.length, 96);
   });
 
-  test('end for too many files', async () => {
+  test('are killed for having too many files', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.keep('a', 0, { files: 1001 });
@@ -147,7 +147,7 @@ describe('runs on a disk with room', () => {
     assert.match(bench.ended[0] ?? '', /^a: the run stored more than 1000 files \(1001\).*--file-limit$/);
   });
 
-  test('cost nothing when there are none', async () => {
+  test('cause no polling once they have all finished', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -158,8 +158,8 @@ describe('runs on a disk with room', () => {
   });
 });
 
-describe('a run whose count lasts', () => {
-  test('keeps no other from being counted', async () => {
+describe('a run whose count is slow', () => {
+  test('does not delay the counts of other runs', async () => {
     const bench = new Bench();
     bench.run('endless');
     bench.run('a');
@@ -171,7 +171,7 @@ describe('a run whose count lasts', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('keeps no run from being ended when the disk is nearly full', async () => {
+  test('does not keep another run from being killed when the disk is nearly full', async () => {
     const bench = new Bench();
     bench.run('endless');
     bench.run('a');
@@ -183,7 +183,7 @@ describe('a run whose count lasts', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('is ended when it could not be counted twice, and not for once', async () => {
+  test('is killed after two consecutive incomplete counts, but not after one', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.keep('a', 10 * MIB, { isWhole: false });
@@ -198,15 +198,15 @@ describe('a run whose count lasts', () => {
   });
 });
 
-describe('runs on a disk that fills on though none is seen to grow', () => {
-  test('end one after the other, the youngest first, until it no longer does', async () => {
+describe('runs on a disk that keeps filling although none is seen to grow', () => {
+  test('are killed one at a time, newest first, until the disk stops filling', async () => {
     const bench = new Bench();
     for (const name of ['old', 'middle', 'young']) bench.run(name);
     await bench.clock.pass(300);
     bench.isLow = true;
     bench.free = GIB;
     await bench.clock.pass(60_000);
-    assert.deepEqual(bench.ended, [], 'nobody is to blame while nothing goes');
+    assert.deepEqual(bench.ended, [], 'no run is killed while the free space is constant');
     const fillUntil = async (ended: number) => {
       for (let looks = 0; bench.ended.length < ended && looks < 40; looks += 1) {
         bench.free -= 4 * MIB;
@@ -221,10 +221,10 @@ describe('runs on a disk that fills on though none is seen to grow', () => {
     assert.deepEqual(bench.endedRuns, ['young', 'middle']);
     bench.over('middle');
     await bench.clock.pass(60_000);
-    assert.equal(bench.ended.length, 2, 'it fills no more');
+    assert.equal(bench.ended.length, 2, 'the disk has stopped filling');
   });
 
-  test('end when nothing at all is free, for then nothing can go', async () => {
+  test('are killed if the disk is completely full', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -234,7 +234,7 @@ describe('runs on a disk that fills on though none is seen to grow', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('end first where their count lasts', async () => {
+  test('are killed first if their count is slow', async () => {
     const bench = new Bench();
     for (const name of ['old', 'endless', 'young']) bench.run(name);
     await bench.clock.pass(300);
@@ -245,7 +245,7 @@ describe('runs on a disk that fills on though none is seen to grow', () => {
     assert.deepEqual(bench.endedRuns, ['endless']);
   });
 
-  test('end not for another disk that is full', async () => {
+  test('are not killed because a different disk is full', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.otherFree = 0;
@@ -259,7 +259,7 @@ describe('runs on a disk that fills on though none is seen to grow', () => {
 });
 
 describe('runs on a disk that is nearly full', () => {
-  test('are known by the files that they make', async () => {
+  test('count as growing if they create many files', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -269,7 +269,7 @@ describe('runs on a disk that is nearly full', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('end one after the other, the largest first, as long as they grow', async () => {
+  test('are killed one at a time, largest first, if they are growing', async () => {
     const bench = new Bench();
     for (const name of ['small', 'large', 'idle']) bench.run(name);
     bench.keep('idle', 900 * MIB);
@@ -284,7 +284,7 @@ describe('runs on a disk that is nearly full', () => {
     );
     assert.match(bench.ended[0] ?? '', /the disk of its node was nearly full.*20 MiB/);
     await bench.clock.pass(1_000);
-    assert.equal(bench.ended.length, 1, 'its end may be enough');
+    assert.equal(bench.ended.length, 1, 'killing one run may free enough space');
     bench.over('large');
     await bench.clock.pass(300);
     assert.deepEqual(
@@ -293,10 +293,10 @@ describe('runs on a disk that is nearly full', () => {
     );
     bench.over('small');
     await bench.clock.pass(60_000);
-    assert.equal(bench.ended.length, 2, 'what does not grow is not to blame');
+    assert.equal(bench.ended.length, 2, 'a run that does not grow is not killed');
   });
 
-  test('are known by what they write, where they keep nothing that can be found', async () => {
+  test('count as growing if they write a lot, even if no stored data is found', async () => {
     const bench = new Bench();
     bench.run('writer');
     bench.run('other');
@@ -323,11 +323,11 @@ describe('a program that fills the disk', () => {
   for (const [how, body] of [
     ['with many files', "for (let i = 0; i < 80; i++) fs.writeFileSync('f' + i, step);"],
     [
-      'deep down',
+      'in deeply nested directories',
       "for (let i = 0; i < 60; i++) { const d = String(i).padStart(200, '0'); fs.mkdirSync(d); process.chdir(d); fs.writeFileSync('f', step); }",
     ],
     [
-      'with files without a name',
+      'with deleted but open files',
       "for (let i = 0; i < 80; i++) { const fd = fs.openSync('f', 'w'); fs.unlinkSync('f'); fs.writeSync(fd, step); }",
     ],
     [
@@ -338,7 +338,7 @@ describe('a program that fills the disk', () => {
       spawn(process.execPath, ['-e', write], { detached: true, env: {} });`,
     ],
   ] as const) {
-    test(`${how} is ended, and the run has failed for good`, async () => {
+    test(`${how} is killed, and its run fails`, async () => {
       await using bench = await LaunchBench.create({ disk: limits });
       const report = await bench.run(script(body));
       assert.equal(report.state, 'failed');
@@ -350,11 +350,11 @@ describe('a program that fills the disk', () => {
   for (const [how, source] of [
     ['outside of its directory', 'head -c 20000000 /dev/zero > "$(mktemp -p /tmp)"; sleep 1000'],
     [
-      'without a name, from a process that nothing but its user ties to it',
+      'with a deleted file, from a process linked to it only by its user,',
       `cd /; (exec env -i setsid sh -c 'f=$(mktemp -p /tmp); exec 5> $f; rm $f; head -c 20000000 /dev/zero >&5; sleep 1000' &); sleep 1000`,
     ],
   ] as const) {
-    test(`${how} is ended where runs have users of their own`, { skip }, async () => {
+    test(`${how} is killed if runs have their own users`, { skip }, async () => {
       const first = 1_850_000_000 + randomInt(50_000_000);
       await using bench = await LaunchBench.create({
         disk: limits,
@@ -365,13 +365,13 @@ describe('a program that fills the disk', () => {
     });
   }
 
-  test('with empty files is ended', async () => {
+  test('with empty files is killed', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(script("for (let i = 0; i < 600; i++) fs.writeFileSync('f' + i, '');"));
     assert.match(report.error ?? '', /^the run stored more than 500 files/);
   });
 
-  test('with names of one file is ended', async () => {
+  test('with hard links to one file is killed', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(
       script("fs.writeFileSync('f', ''); for (let i = 0; i < 600; i++) fs.linkSync('f', 'f' + i);"),
@@ -379,14 +379,14 @@ describe('a program that fills the disk', () => {
     assert.match(report.error ?? '', /^the run stored more than 500 files/);
   });
 
-  test('in mappings alone, of a process that nobody waits for, is ended', { skip: NO_MAPPINGS }, async () => {
+  test('with deleted files that a child process has mapped is killed', { skip: NO_MAPPINGS }, async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const mapper = `require('node:child_process').spawn('python3', ['-c', ${JSON.stringify(MAPPER)}, 'f', '20']);`;
     const report = await bench.run(script(mapper));
     assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
   });
 
-  test('with one large file is ended by the kernel', async () => {
+  test('with one large file is stopped by the kernel', async () => {
     const isolation = {
       limits: { memoryBytes: null, cpus: null, processes: null, openFiles: null, fileBytes: 8 * MIB },
     };

@@ -43,7 +43,7 @@ async function attempt(deed: () => Promise<unknown>): Promise<unknown> {
 
 const [, , name = ''] = process.argv;
 const deed = deeds[name];
-if (deed === undefined) throw new Error(`there is no deed ${name}`);
+if (deed === undefined) throw new Error(`there is no operation ${name}`);
 // Start one process first, because Node loads more code at the first spawn.
 await succeeds(['/bin/true'], {});
 const taken: number[] = [];

@@ -7,16 +7,16 @@ import { startProcess } from '../../../node/os/start-process.ts';
 
 const host = fileURLToPath(new URL('./exhausted-host.ts', import.meta.url));
 
-describe('without a descriptor', () => {
+describe('when descriptors have run out', () => {
   const cases: [string, string, RegExp][] = [
-    ['what runs keep on disk is not known', 'usage', /^null$/],
-    ['nor what all runs do', 'census', /^null$/],
-    ['there are no pipes', 'pipes', /^null$|EMFILE/],
-    ['a directory is not locked', 'lock', /needs the programs sh and flock, and resources.*EMFILE/],
-    ['a tool does not work', 'tool', /^false$/],
+    ['measuring a directory returns null', 'usage', /^null$/],
+    ['measuring a run returns null', 'census', /^null$/],
+    ['creating a pipe fails', 'pipes', /^null$|EMFILE/],
+    ['locking a directory fails', 'lock', /needs the programs sh and flock, and resources.*EMFILE/],
+    ['running a tool fails', 'tool', /^false$/],
   ];
   for (const [name, deed, expected] of cases) {
-    test(`${name}, and the process goes on`, () => {
+    test(`${name}, and the process keeps running`, () => {
       const words = ['-c', 'ulimit -n 100 && exec "$@"', 'sh', process.execPath, host, deed];
       const { status, stdout, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 });
       assert.equal(status, 0, stderr);
@@ -25,17 +25,17 @@ describe('without a descriptor', () => {
   }
 });
 
-describe('a process that is to be started', () => {
-  test('runs, or is a value that says why not', async () => {
+describe('startProcess', () => {
+  test('returns a running child, or the error as a value', async () => {
     const started = await startProcess(() => spawn('sh', ['-c', 'exit 7'], { stdio: 'ignore' }));
     assert.ok(started.ok && started.value.pid > 0);
     const code = await new Promise((resolve) => started.value.once('exit', resolve));
-    assert.equal(code, 7, 'its end is not missed');
+    assert.equal(code, 7, 'the exit event is not missed');
     const absent = await startProcess(() => spawn('/no/such/program', { stdio: 'ignore' }));
     assert.match(absent.ok ? '' : absent.error.message, /ENOENT/);
   });
 
-  test('is a value also where the machine has no memory, which is told by an exception', async () => {
+  test('returns the error as a value if spawn throws for lack of memory', async () => {
     const refused = await startProcess(() => {
       throw Object.assign(new Error('spawn ENOMEM'), { code: 'ENOMEM' });
     });

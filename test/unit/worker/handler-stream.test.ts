@@ -29,7 +29,7 @@ function open() {
   return { stream, seen };
 }
 
-test('frames out of order, and a content type that is no header value, are refused', () => {
+test('frames out of order, and a content type that is not a valid header value, are rejected', () => {
   const { stream } = open();
   const accepted = [
     stream.receive('data', TYPE),
@@ -42,7 +42,7 @@ test('frames out of order, and a content type that is no header value, are refus
   assert.deepEqual(accepted, [false, false, true, false, true, false]);
 });
 
-test('a sender stops where the receiver starts to refuse, and goes on once the client has drained', () => {
+test("a sender stops at the receiver's window, and resumes once the client has drained", () => {
   for (const length of [1, 1000, MAX_CHUNK_BYTES]) {
     const { stream, seen } = open();
     const chunk = Buffer.alloc(length);
@@ -69,7 +69,7 @@ test('a disconnect cancels an open stream, and is overdue only if the handler do
   assert.equal(seen.timers.size, 0);
 });
 
-test('a handler may go on working after the end of its stream', () => {
+test('a handler may keep working after its stream has ended', () => {
   const { stream, seen } = open();
   stream.receive('head', TYPE);
   stream.receive('end', NOTHING);

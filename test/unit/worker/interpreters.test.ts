@@ -16,6 +16,6 @@ test('an interpreter that is installed later is found without a restart', async 
   assert.deepEqual(interpreters.missing, ['ruby', 'lua']);
   await writeFile(join(searchPath, 'ruby'), '', { mode: 0o755 });
   clock.advance(15_000);
-  await eventually('the next look', async () => interpreters.missing.join() === 'lua');
+  await eventually('the next scan', async () => interpreters.missing.join() === 'lua');
   interpreters.stop();
 });

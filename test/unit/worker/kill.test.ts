@@ -17,8 +17,8 @@ const daemonise = (options: { env?: string; cwd?: string } = {}) => `
   child.unref();
 `;
 
-describe('the end of a run', () => {
-  test('takes with it what changed its session and still holds the output', async () => {
+describe('the cleanup of a run', () => {
+  test('kills a child that changed its session and still holds the output pipe', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(
       `${daemonise()} up.then(() => { console.log(child.pid); process.exit(0); });`,
@@ -28,7 +28,7 @@ describe('the end of a run', () => {
     assert.ok((report.result?.executionTimeNs ?? 0) < 20e9);
   });
 
-  test('takes with it what cleared its environment but stands in the working directory', async () => {
+  test('kills a child that cleared its environment but is still in the working directory', async () => {
     await using bench = await LaunchBench.create();
     const source = `${daemonise({ env: '{}', cwd: '.' })} up.then(() => { console.log(child.pid); process.exit(0); });`;
     const report = await bench.run(source);
@@ -36,14 +36,14 @@ describe('the end of a run', () => {
     assert.equal(isAlive(Number(report.stdout)), false);
   });
 
-  test('takes with it background jobs, at once', async () => {
+  test('kills background jobs immediately', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('sleep 1000 & (sleep 1000 & sleep 1000 &); echo $!', { command: 'sh' });
     assert.equal(report.state, 'succeeded');
     assert.equal(isAlive(Number(report.stdout)), false);
   });
 
-  test('comes at the time limit for a program that ignores SIGTERM', async () => {
+  test('kills a program that ignores SIGTERM at its time limit', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run("trap '' TERM INT HUP; while :; do sleep 1; done", {
       command: 'sh',
@@ -54,7 +54,7 @@ describe('the end of a run', () => {
     assert.deepEqual([report.result?.exitStatus, report.result?.signal], [137, 'SIGKILL']);
   });
 
-  test('takes with it a child without any mark, seen below its parent when the run is cancelled', async () => {
+  test('kills a child that can be found only through its parent when the run is cancelled', async () => {
     await using bench = await LaunchBench.create();
     const runId = await bench.start(
       `${daemonise({ env: '{}' })} up.then(() => console.log(child.pid)); setInterval(() => {}, 1000);`,
@@ -67,7 +67,7 @@ describe('the end of a run', () => {
     await bench.assertNothingLeft(runId);
   });
 
-  test('takes with it a program that goes on forking', async () => {
+  test('kills a program that keeps forking', async () => {
     await using bench = await LaunchBench.create();
     // Several processes each keep replacing themselves with a child in a new session.
     const chain = 'setsid sh -c \'sh "$0" next\' "$0" &';
@@ -102,7 +102,7 @@ describe('the end of a run', () => {
     assert.equal(report.state, 'succeeded', report.stderr);
   });
 
-  test('comes for an older attempt when a newer one is dispatched', async () => {
+  test('kills an older attempt when a newer one is dispatched', async () => {
     await using bench = await LaunchBench.create();
     const runId = await bench.start('echo up; sleep 1000', { command: 'sh', runId: `older${process.pid}` });
     await bench.written(runId, 'up');
@@ -114,7 +114,7 @@ describe('the end of a run', () => {
     await bench.assertNothingLeft(runId);
   });
 
-  test('comes for all runs when the worker stops, and nothing is reported', async () => {
+  test('kills all runs without reporting them when the worker stops', async () => {
     await using bench = await LaunchBench.create();
     // The program keeps running, because one that exited might be reported before the worker stops.
     const runId = await bench.start(
@@ -132,7 +132,7 @@ describe('the end of a run', () => {
   });
 });
 
-test('the end of a run comes, and with it its directory goes, also where no process could be started to kill it', async () => {
+test('a run is killed and its directory removed even if the kill helper cannot be started', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-kill-'));
   const launcher = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },

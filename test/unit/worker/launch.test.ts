@@ -23,7 +23,7 @@ const INTROSPECT = `
 const SHELL = 'sh';
 
 describe('launching a program', () => {
-  test('starts COMMAND FILE INPUT_SIZE in a directory, group, session and environment of its own, pinned', async () => {
+  test('starts COMMAND FILE INPUT_SIZE pinned, with its own directory, process group, session and environment', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(INTROSPECT, { fileName: 'a task.js', inputSize: 12_345 });
     assert.equal(report.state, 'succeeded', report.stderr);
@@ -84,7 +84,7 @@ describe('launching a program', () => {
     assert.equal(seen.env.FSCHED_PARAMETERS_BYTES, '600002');
   });
 
-  test('gives the variables of the task, after its own and before those of the run', async () => {
+  test("passes the task's variables, which override the defaults, along with the run's variables", async () => {
     await using bench = await LaunchBench.create();
     const environment = [
       { name: 'BASH_ENV', value: '/nowhere' },
@@ -102,7 +102,7 @@ describe('launching a program', () => {
     assert.equal(report.stdout, '/dev/null\n');
   });
 
-  test('hands no descriptor of the daemon on, not even one that it was given without the mark to close it', async () => {
+  test('leaks no descriptor of the daemon, not even an inherited one without close-on-exec', async () => {
     const host = fileURLToPath(new URL('./descriptor-host.ts', import.meta.url));
     const leaked = openSync('/etc/passwd', 'r');
     // Node itself sets close-on-exec on descriptors below 16 at startup.
@@ -156,7 +156,7 @@ describe('launching a program', () => {
     });
   }
 
-  test('runs the file itself by a command that names it', async () => {
+  test("executes the task's file directly if the command names it", async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('#!/bin/sh\necho "$0 $2"', {
       command: './task',
@@ -167,7 +167,7 @@ describe('launching a program', () => {
     assert.match(report.stdout, /task 7\n$/);
   });
 
-  test('passes the words of a command on as they are', async () => {
+  test('passes the words of a command unchanged', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('', {
       command: `${SHELL} -c 'echo "$1|$2"' zero "a  b;c"`,
@@ -195,7 +195,7 @@ describe('launching a program', () => {
     }
   });
 
-  test('tells of a missing interpreter', async () => {
+  test('reports a missing interpreter', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('#!/no/such/interpreter\n', { command: './task.js' });
     assert.equal(report.state, 'failed');
@@ -203,13 +203,13 @@ describe('launching a program', () => {
     assert.match(report.error ?? '', /#! line/);
   });
 
-  test('looks in the usual places when it is told of none', async () => {
+  test('uses the standard directories if PATH is empty', async () => {
     await using bench = await LaunchBench.create({ searchPath: searchPathOf({ PATH: '' }) });
     const report = await bench.run('echo "$PATH"', { command: SHELL });
     assert.equal(report.stdout, '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n');
   });
 
-  test('does without the tools of util-linux, which pin programs where there is no launcher', async () => {
+  test('works without util-linux, and then pins programs only if it has the launcher', async () => {
     await using bench = await LaunchBench.create({ searchPath: '/nowhere' });
     const report = await bench.run('console.log(1)');
     assert.equal(report.state, 'succeeded', report.error ?? '');
@@ -235,8 +235,8 @@ describe('launching a program', () => {
   });
 });
 
-describe('output', () => {
-  test('is kept to the limit while the program may go on writing', async () => {
+describe("a program's output", () => {
+  test('is truncated at the limit while the program keeps writing', async () => {
     await using bench = await LaunchBench.create({ outputLimitBytes: 1024 * 1024 });
     const source = `
       const block = Buffer.alloc(65536, 'a');
@@ -250,7 +250,7 @@ describe('output', () => {
     assert.deepEqual([report.stderr, report.result?.stderr.truncated], ['written', false]);
   });
 
-  test('is not called truncated when it just fits', async () => {
+  test('is not marked as truncated if it fits exactly', async () => {
     await using bench = await LaunchBench.create({ outputLimitBytes: 5 });
     const exact = await bench.run('printf 12345', { command: SHELL });
     assert.deepEqual([exact.stdout, exact.result?.stdout.truncated], ['12345', false]);

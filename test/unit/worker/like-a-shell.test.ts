@@ -25,7 +25,7 @@ async function assertPrints(node: Node, fileName: string, source: string, expect
 }
 
 describe('a #! line', () => {
-  test('wins over the extension, also if its path is absent from the node', async () => {
+  test('takes precedence over the extension, even if its path does not exist on the node', async () => {
     await using node = await (NO_SANDBOX ? functionBench({ searchPath }) : inSandbox());
     for (const [name, source] of [
       ['a.sh', '#!/bin/bash\n[[ a == a ]] && echo 1'],

@@ -76,28 +76,28 @@ test('the reading of the instrument goes into the result', async () => {
   assert.deepEqual(report.result?.measurement, READ);
 });
 
-test('a run that could not be measured has failed, and says why; its output is kept', async () => {
+test('a run that could not be measured fails with the reason, and keeps its output', async () => {
   const { report } = await measuredRun(fail('valgrind left no counts'));
   assert.equal(report.state, 'failed');
   assert.equal(report.error, 'the program ran, but could not be measured: valgrind left no counts');
   assert.equal(Buffer.from(report.result?.stdout.bytes ?? []).toString(), 'all of it');
 });
 
-test('counts that no master could take make a failed run, and not one that never ends', async () => {
+test('an invalid measurement fails the run instead of making its report undeliverable', async () => {
   const { report } = await measuredRun(succeed({ ...READ, seconds: -1 }));
   assert.equal(report.state, 'failed');
   assert.match(report.error ?? '', /^its result can't be reported: "result\.measurement\.seconds"/);
   assert.equal(report.result, null);
 });
 
-test('of a program that failed nothing is measured', async () => {
+test('a program that failed gets no measurement', async () => {
   const { report } = await measuredRun(succeed(READ), 3);
   assert.equal(report.state, 'failed');
   assert.match(report.error ?? '', /exit status 3/);
   assert.equal(report.result?.measurement ?? null, null);
 });
 
-test('without the profiler nothing is started', async () => {
+test('a profiling run fails without starting if the profiler is unavailable', async () => {
   const why = "this node can't measure by cachegrind";
   const { report, launcher } = await measuredRun(succeed(READ), 0, () => fail(why));
   assert.deepEqual([report.state, report.error, launcher.programs.length], ['failed', why, 0]);

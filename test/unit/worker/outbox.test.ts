@@ -19,7 +19,7 @@ const REPORT: AttemptReport = {
 };
 
 describe('the outbox', () => {
-  test('keeps nothing of a report that was taken', async (t) => {
+  test('retains no abort signal of a delivered report', async (t) => {
     setFlagsFromString('--expose-gc');
     const collect: () => void = runInNewContext('gc');
     const made: WeakRef<AbortSignal>[] = [];

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { PipePool } from '../../../node/worker/exec/spawn/pipe-pool.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../support/small-disk.ts';
 
-test('a pool that can make no pipe starts all the same, and makes some as soon as it can', {
+test('the pipe pool starts on a full disk, and creates pipes as soon as there is space', {
   skip: NO_SMALL_DISK,
 }, async () => {
   using disk = new SmallDisk(1024 ** 2, 50);

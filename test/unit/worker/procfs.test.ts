@@ -8,7 +8,7 @@ import { countTasks, listProcesses } from '../../../node/os/procfs.ts';
 
 const MANY = 150;
 
-test('the processes of a machine are gone through with breaks', {
+test('a scan of many processes yields to the event loop', {
   skip: !existsSync('/proc/self/stat') && 'there is no procfs',
 }, async () => {
   const source = `for i in $(seq ${MANY}); do sleep 60 & done; echo up; wait`;
@@ -27,7 +27,7 @@ test('the processes of a machine are gone through with breaks', {
       const count = await read();
       done = true;
       assert.ok(count >= MANY, `${count} were found`);
-      assert.ok(turns >= 2, 'nothing else had a turn meanwhile');
+      assert.ok(turns >= 2, 'the scan never yielded to the event loop');
     }
   } finally {
     process.kill(-(child.pid as number), 'SIGKILL');

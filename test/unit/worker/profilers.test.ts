@@ -19,14 +19,14 @@ import { silentLogger } from '../../support/silent-logger.ts';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-describe('the geometry that is measured', () => {
-  test('by time: the machine as it is', () => {
+describe('the measured cache geometry', () => {
+  test("is the machine's own for the timing profilers", () => {
     const odd = { ways: 11, wayBytes: 1.375 * MIB };
     assert.deepEqual(measuredGeometry('wallclock', odd), odd);
     assert.deepEqual(measuredGeometry('resctrl', odd), odd);
   });
 
-  test('by cachegrind: a power of two of sets, and the same size in all', () => {
+  test('has a power of two of sets and about the same total size for cachegrind', () => {
     const cases = [
       [
         { ways: 16, wayBytes: 128 * KIB },
@@ -74,7 +74,7 @@ cmd: ./a 100000
 const TAIL = '7 8 9\nsummary: 730317 1258 1239 129557 1226 1008 110700 382 351\n';
 
 describe("cachegrind's output", () => {
-  test('misses of instructions, reads and writes are added up', () => {
+  test('instruction, read and write misses are summed', () => {
     assert.deepEqual(parseSummary({ head: HEAD, tail: TAIL }), {
       llBytes: 393216,
       llWays: 3,
@@ -85,18 +85,18 @@ describe("cachegrind's output", () => {
     });
   });
 
-  test('one way is called direct-mapped', () => {
+  test('a direct-mapped cache is read as one way', () => {
     const head = HEAD.replace('393216 B, 64 B, 3-way associative', '131072 B, 64 B, direct-mapped');
     assert.equal(parseSummary({ head, tail: TAIL })?.llWays, 1);
   });
 
-  test('a file that was cut short, or of other columns, is none', () => {
+  test('a truncated file, or one with other columns, is rejected', () => {
     assert.equal(parseSummary({ head: HEAD, tail: 'fn=main\n0 1 2' }), null);
     assert.equal(parseSummary({ head: '', tail: TAIL }), null);
     assert.equal(parseSummary({ head: HEAD, tail: 'summary: 730317\n' }), null);
   });
 
-  test('cycles are those of callgrind: 1 an instruction, 10 an L1 miss, 100 an LLC miss; 1 GHz', () => {
+  test("cycles follow callgrind's model at 1 GHz: 1 per instruction, 10 per L1 miss, 100 per LLC miss", () => {
     const process = { llBytes: 1, llWays: 1, command: 'a', iRefs: 1000, l1Misses: 20, llMisses: 3 };
     assert.deepEqual(estimate([process]), {
       seconds: 1500e-9,
@@ -112,7 +112,7 @@ describe("cachegrind's output", () => {
   });
 });
 
-describe('what a program leaves for the collector', () => {
+describe("collecting cachegrind's files", () => {
   const measure = { profiler: 'cachegrind', ways: 3, wayBytes: 131_072 } as const;
   let directory = '';
   beforeEach(async () => {
@@ -130,7 +130,7 @@ describe('what a program leaves for the collector', () => {
     return reading.ok ? reading.value : reading.error;
   }
 
-  test('a percent sign in the name of a directory is one', async () => {
+  test('a percent sign in the directory name is escaped', async () => {
     const place = join(directory, '50%in');
     await mkdir(place);
     const words = await new CachegrindProfiler({ searchPath: '' })
@@ -140,7 +140,7 @@ describe('what a program leaves for the collector', () => {
       assert.match(words.find((word) => word.startsWith(option)) ?? '', /\/50%%in\/.*\/%p\.\w+$/);
   });
 
-  test('counts are read', async () => {
+  test('the counts are read from an output file', async () => {
     const reading = await readingAfter((folder) => writeFile(join(folder, '1.out'), HEAD + TAIL));
     assert.ok(typeof reading === 'object' && reading.counts?.iRefs === 730317, JSON.stringify(reading));
   });
@@ -175,7 +175,7 @@ describe('what a program leaves for the collector', () => {
     assert.ok(typeof reading === 'string' && !reading.includes('SECRET'), JSON.stringify(reading));
   });
 
-  test('of a log only the end is read, and it cannot move a cursor', async () => {
+  test('only the end of a log is read, and terminal escapes are removed', async () => {
     const reading = await readingAfter(async (folder) => {
       await truncate(await emptyFile(join(folder, '1.log')), 2 ** 33);
       await appendFile(join(folder, '1.log'), '\n==1== no \u001b[2J memory\n');
@@ -183,7 +183,7 @@ describe('what a program leaves for the collector', () => {
     assert.equal(reading, 'valgrind left no counts (no \ufffd[2J memory)');
   });
 
-  test('counts that make no sense are no measurement', async () => {
+  test('out-of-range counts are rejected', async () => {
     const reading = await readingAfter((folder) =>
       writeFile(join(folder, '1.out'), `${HEAD}summary: 99999999999999999999 0 0 0 0 0 0 0 0\n`),
     );
@@ -196,8 +196,8 @@ async function emptyFile(path: string): Promise<string> {
   return path;
 }
 
-describe('the tool that tells a curve by one execution', { skip: missingTools() }, () => {
-  test('what it lacked may be there the next time', async () => {
+describe('the one-pass curve tool', { skip: missingTools() }, () => {
+  test('is built again after a failed build', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-profiler-'));
     try {
       const toolFolder = join(directory, 'tool');
@@ -220,11 +220,11 @@ describe('the tool that tells a curve by one execution', { skip: missingTools() 
   });
 });
 
-describe('what a node can measure by', () => {
+describe('the profilers of a node', () => {
   const nowhere = new CachegrindProfiler({ searchPath: '/nonexistent' });
   const measure = { profiler: 'cachegrind', ways: 1, wayBytes: 64 } as const;
 
-  test('without valgrind and partitions only time, and a sentence for the others', async () => {
+  test('are only wallclock without valgrind and partitions, and the others explain why they are unavailable', async () => {
     const set = new ProfilerSet([resctrlProfiler({ enforces: () => false }), nowhere, wallclockProfiler], {
       logger: silentLogger,
     });
@@ -239,7 +239,7 @@ describe('what a node can measure by', () => {
     assert.match(partition.ok ? '' : partition.error, /does not enforce cache partitions/);
   });
 
-  test('resctrl comes first where partitions are held; time is the time of the program', async () => {
+  test('put resctrl first if partitions are enforced, and wallclock reports the execution time', async () => {
     const set = new ProfilerSet([wallclockProfiler, resctrlProfiler({ enforces: () => true })], {
       logger: silentLogger,
     });

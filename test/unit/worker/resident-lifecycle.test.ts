@@ -151,7 +151,7 @@ test('initialization has a time limit, and its failure is returned at once until
   assert.equal(await node.call('third'), 'value');
 });
 
-test('memory pressure evicts the least recently used process, and the idle timeout those without an instance', async () => {
+test('memory pressure evicts the least recently used process, and the idle timeout evicts those without an instance', async () => {
   await using node = await setUp(1);
   const busy = node.call('hang');
   for (const id of ['old', 'new']) {
@@ -181,13 +181,13 @@ test('a run takes the user id of an idle process, and not that of an active one'
   assert.deepEqual([await node.bench.dispatch({ runId: 'b' }), node.states()], ['ok', ['ended']]);
 });
 
-test('a run is refused while memory is short of another process', async () => {
+test('a run is refused if there is too little memory for another process', async () => {
   await using node = await setUp();
   node.memory.availableBytes = 10 * 1024 ** 2;
   assert.deepEqual([await node.run('a', 'good'), node.processes.length], ['FULL', 0]);
 });
 
-test('runs that lose a shared process are not reported, and later attempts share none', async () => {
+test('runs that lose a shared process are not reported, and their later attempts do not share one', async () => {
   await using node = await setUp();
   const reports = () => node.bench.reports.map(({ runId, state }) => `${runId} ${state}`);
   await node.run('a', 'hang');

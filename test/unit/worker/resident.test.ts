@@ -76,7 +76,7 @@ describe('resident processes', () => {
       assert.deepEqual([...values, instance.log('a'), instance.log('b')], ['a', 'b', 'a\na\n', 'b\nb\n']);
     });
 
-  test('a faulty call fails alone, and the next call succeeds', async () => {
+  test('a faulty call affects only itself, and the next call succeeds', async () => {
     await using instance = await node.open(await node.define('python', { memoryBytes: 96 * 1024 ** 2 }));
     for (const [code, expected] of [
       ['os._exit(3)', 'crash Runtime.ExitError'],
@@ -121,7 +121,7 @@ describe('resident processes', () => {
     }
   });
 
-  test('an uncaught error in a socket that Node calls share fails all of them', async () => {
+  test('an uncaught error in a socket shared by several Node calls fails all of them', async () => {
     const source = `const net = require('net'), waiting = [];
       const server = net.createServer((peer) => peer.pipe(peer)).listen('\\0shared' + Math.random());
       let socket;

@@ -53,7 +53,7 @@ test('an output that cannot be collected fails the run with the cause', async ()
   await assert.rejects(UntrustedEntry.open(node.bench.directory, 'blobs', 54_321), /another user/);
 });
 
-test('conflicting input names are a failure of the run, and a missing blob is one of the node', async () => {
+test('conflicting input names fail the run, and a missing blob counts as a fault of the node', async () => {
   await using node = await functionBench({}, { blobPath: async () => null });
   const blob = await node.store('');
   for (const [names, cause, elsewhere] of [

@@ -50,7 +50,7 @@ test('network access follows the function, within what the node allows', { skip:
   }
 });
 
-test("a networked run of the daemon's user gets no loopback trust, and that user keeps it", {
+test("a networked run of the daemon's user is not trusted on loopback, but that user's other processes are", {
   skip: NO_SANDBOX,
 }, async () => {
   const guard = new LoopbackGuard({ sockets: new SocketOwners(), clock: systemClock });

@@ -59,7 +59,9 @@ describe('the secrets of a run', () => {
     ['in a sandbox', { sandbox: 'on' }, NO_SANDBOX],
     ['as a user of its own in a sandbox', { runAs: rangeOf(4), sandbox: 'on' }, NEEDS_ROOT || NO_SANDBOX],
   ] as [string, Partial<IsolationOptions>, string | false][]) {
-    test(`are files for the program, ${where}, and gone with it`, { skip }, async () => {
+    test(`are files that the program can read, ${where}, and are removed when it ends`, {
+      skip,
+    }, async () => {
       await using worker = await bench(isolation);
       const report = await worker.run(LOOK, { command: '/usr/bin/python3', secrets });
       assert.equal(report.stdout, SEEN, `${report.error} ${report.stderr}`);
@@ -70,7 +72,7 @@ describe('the secrets of a run', () => {
     });
   }
 
-  test('are gone also when the program can not be started, and at the end of the node', async () => {
+  test('are also removed if the program cannot start, and when the node stops', async () => {
     const worker = await bench({});
     const report = await worker.run('', { command: '/bin/no-such-program', secrets });
     assert.equal(report.state, 'failed');
@@ -81,7 +83,7 @@ describe('the secrets of a run', () => {
     assert.equal(isThere(memoryOf(worker)), false);
   });
 
-  test('can be neither read by a neighbour nor added to by the program', { skip: NEEDS_ROOT }, async () => {
+  test('cannot be read by another run or added to by the program', { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: rangeOf(4) });
     const victim = await worker.start('', {
       command:
@@ -103,7 +105,7 @@ describe('the secrets of a run', () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test('that a crash left are removed by the next start', async () => {
+  test('are removed at the next start after a crash', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));
     const memory = join('/dev/shm', `fsched-${tagOf(join(directory, 'work'))}`);
     const host = spawn(process.execPath, [HOST, directory, 'crashed'], {
@@ -127,7 +129,9 @@ describe('the secrets of a run', () => {
     }
   });
 
-  test('do without memory where somebody else has its place', { skip: NEEDS_ROOT }, async () => {
+  test('are stored on disk if another user owns their directory in /dev/shm', {
+    skip: NEEDS_ROOT,
+  }, async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));
     const memory = join('/dev/shm', `fsched-${tagOf(root)}`);
     const run = join(root, 'run-1');

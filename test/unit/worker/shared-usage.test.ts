@@ -45,7 +45,7 @@ class Bench {
   }
 }
 
-test('a place that takes long is waited for by none of the others, and what was counted of it counts', async () => {
+test('a slow directory does not delay the others, and its incomplete count is still used', async () => {
   const bench = new Bench();
   bench.isWhole = false;
   await bench.clock.pass(300);
@@ -57,7 +57,7 @@ test('a place that takes long is waited for by none of the others, and what was 
   assert.deepEqual([bench.census.of('a').bytes, bench.census.trouble], [0, null]);
 });
 
-test('a place is counted when room goes there, and else now and then', async () => {
+test('a shared directory is counted when its free space drops, and otherwise periodically', async () => {
   const bench = new Bench();
   const small = () => bench.counts.filter((place) => place === '/small').length;
   await bench.clock.pass(5_000);

@@ -55,8 +55,8 @@ async function crowd(size: number): Promise<ChildProcess[]> {
   return children;
 }
 
-describe('the event loop is held for a slice at a time', () => {
-  test('by a look at processes with large environments, of which only the beginning is read', async (context) => {
+describe('the event loop is blocked only briefly', () => {
+  test('by a scan of processes with large environments, of which only the start is read', async (context) => {
     const size = 40;
     const children = await crowd(size);
     try {
@@ -69,14 +69,14 @@ describe('the event loop is held for a slice at a time', () => {
       const marks = { runId: 'none', attempt: 1, directory: '/none/none-1', root: null, user: null };
       const look = () => killAttempt(marks, { clock: systemClock, logger: silentLogger });
       const most = await mostInOneTurn(look, read);
-      assert.ok(total > (size * MIB) / 8, `it did look at them: ${total}`);
+      assert.ok(total > (size * MIB) / 8, `the environments were read: ${total}`);
       assert.ok(most <= 1.5 * MIB, `${most} bytes in one turn`);
     } finally {
       for (const child of children) child.kill('SIGKILL');
     }
   });
 
-  test('by the removal of many files, which another process does', async (context) => {
+  test('by the removal of many files, which is left to a helper process', async (context) => {
     const root = await promises.mkdtemp(join(tmpdir(), 'fsched-slices-'));
     const tree = join(root, 'r-1');
     await promises.mkdir(join(tree, 'inside'), { recursive: true });

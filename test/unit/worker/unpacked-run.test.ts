@@ -20,7 +20,7 @@ const WAYS: readonly [string, () => Partial<IsolationOptions>, string | false][]
 
 describe('a program in an archive', () => {
   for (const [name, isolation, skip] of WAYS) {
-    test(`has its files anew for each run, ${name}`, { skip }, async () => {
+    test(`gets a fresh copy of its files for each run, ${name}`, { skip }, async () => {
       await using bench = await LaunchBench.create({ isolation: isolation() });
       const main = `
         const { readdirSync, rmSync, writeFileSync } = require('node:fs');

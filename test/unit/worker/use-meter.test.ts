@@ -38,7 +38,7 @@ function metered(loopDelayMs = 0) {
   return { meter, sample, work };
 }
 
-test('time on the run queue is not waiting, and loading is not part of a call', () => {
+test('time on the run queue does not count as waiting, and loading does not count as call time', () => {
   const { meter, work } = metered();
   assert.equal(work(1000, 1, 100, 400), 0.5);
   assert.deepEqual(meter.estimate, {
@@ -51,7 +51,7 @@ test('time on the run queue is not waiting, and loading is not part of a call', 
   assert.deepEqual([meter.takeCpuMs(), meter.takeCpuMs()], [100, null]);
 });
 
-test('a very short handler counts as computing, and a very short measurement as none', () => {
+test('a very short handler counts as CPU-bound, and a very short measurement gives no estimate', () => {
   assert.deepEqual([metered().work(1000, 2000, 100), metered().work(20, 0, 0)], [1, null]);
 });
 
@@ -98,7 +98,7 @@ test('the event loop delay weights stalls by their length, fades, and is measure
   assert.equal(timers.length, 0);
 });
 
-test('a process that has not had a CPU yet is not taken to wait', () => {
+test('a process that has not had a CPU yet is not counted as waiting', () => {
   const { sample, work } = metered();
   sample.isRunnable = true;
   assert.deepEqual([work(100, 0, 0), work(100, 0, 20, 180)], [null, 1]);

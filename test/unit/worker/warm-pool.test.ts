@@ -50,7 +50,7 @@ function setUp(options: WarmPoolOptions = {}) {
   return { pool, clock, living, world, tasks, refill };
 }
 
-test('a run gets one that stands ready for its task, and is all that it is asked', async () => {
+test("a run gets a pre-warmed process of its task, which receives the run's request", async () => {
   const { pool, living, refill, tasks } = setUp();
   const kill = new AbortController();
   const order = orderOf('a', { runId: 'r7', inputSize: 5 });
@@ -64,12 +64,12 @@ test('a run gets one that stands ready for its task, and is all that it is asked
   const request = { environment: { RUN: 'r7' }, arguments: ['5'] };
   assert.deepEqual(living.get(launched.value.pid)?.asked, [JSON.stringify(request)]);
   kill.abort();
-  assert.deepEqual(tasks(), ['a'], 'the end of the run is its end');
+  assert.deepEqual(tasks(), ['a'], 'killing the run kills its process');
   await pool.stop();
   assert.deepEqual(tasks(), []);
 });
 
-test('one that can not enter the partition of its run ends, and so does the run', async () => {
+test('a pre-warmed process that cannot enter its partition is killed, and the launch fails', async () => {
   const { pool, refill, living } = setUp();
   await refill(orderOf('a', { warm: 1 }));
   const enter = async () => {
@@ -80,27 +80,27 @@ test('one that can not enter the partition of its run ends, and so does the run'
   assert.equal(living.size, 0);
 });
 
-test('those without a run for long go, and the longest without one when there are too many or too large', async () => {
+test('idle processes expire, and the least recently used are evicted beyond the count or memory limit', async () => {
   const { clock, tasks, refill } = setUp({ processes: 3, memoryBytes: 1000, idleMs: 60_000 });
   await refill(orderOf('a'));
   clock.advance(1);
   await refill(orderOf('b'));
   assert.deepEqual(tasks(), ['a', 'b', 'b']);
   await refill(orderOf('a'));
-  assert.deepEqual(tasks(), ['a', 'b', 'b'], 'there is no room, and it is not tried again at once');
+  assert.deepEqual(tasks(), ['a', 'b', 'b'], 'an evicted task is not refilled at once');
   clock.advance(59_999);
   await refill(orderOf('b'));
   clock.advance(10_000);
   assert.deepEqual(tasks(), ['b', 'b']);
   clock.advance(60_000);
   assert.deepEqual(tasks(), []);
-  assert.deepEqual(clock.pending(), [], 'nobody looks for what is not there');
+  assert.deepEqual(clock.pending(), [], 'an empty pool has no timer');
   const small = setUp({ memoryBytes: 19 });
   await small.refill(orderOf('a'));
   assert.deepEqual(small.tasks(), ['a']);
 });
 
-test('those of a task that was deleted go, also one that was not ready yet', async () => {
+test('the processes of a deleted task are stopped, including one that is still warming up', async () => {
   const { pool, clock, tasks, refill } = setUp();
   await refill(orderOf('a', { warm: 1 }));
   await refill(orderOf('b', { warm: 1 }));
@@ -113,7 +113,7 @@ test('those of a task that was deleted go, also one that was not ready yet', asy
   assert.deepEqual(tasks(), ['b']);
 });
 
-test('a program that does not get ready is not started again and again', async () => {
+test('a failed warm-up is not retried until a cooldown has passed', async () => {
   const { clock, world, refill, tasks } = setUp();
   world.canWarm = false;
   for (let run = 0; run < 5; run++) await refill(orderOf('a', { warm: 1 }));

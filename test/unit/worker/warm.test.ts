@@ -47,9 +47,9 @@ const WAYS: readonly [string, () => Partial<IsolationOptions>, string | false][]
   ],
 ];
 
-describe('a run of a process that stood ready', () => {
+describe('a run in a pre-warmed process', () => {
   for (const [name, isolation, skip] of WAYS) {
-    test(`sees what others see, ${name}`, { skip }, async () => {
+    test(`sees the same as in a cold start, ${name}`, { skip }, async () => {
       await using bench = await LaunchBench.create({ isolation: { limits: UNLIMITED, ...isolation() } });
       for (const [fileName, command, source] of [
         ['task.py', 'python3', PYTHON],
@@ -77,7 +77,7 @@ describe('a run of a process that stood ready', () => {
     });
   }
 
-  test('fails as others fail', async () => {
+  test('fails in the same way as in a cold start', async () => {
     await using bench = await LaunchBench.create();
     for (const source of [
       'import sys\ndef f(): raise ValueError("no")\nf()',
@@ -92,7 +92,7 @@ describe('a run of a process that stood ready', () => {
   });
 
   const skip = process.geteuid?.() === 0 ? false : 'only root can give runs users of their own';
-  test('gives its user up where users are few and a run needs one', { skip }, async () => {
+  test('releases its idle user when another run needs one and none is free', { skip }, async () => {
     const { first } = OWN_USERS();
     const isolation = { limits: UNLIMITED, sandbox: 'on' as const, runAs: { first, last: first + 2 } };
     await using bench = await LaunchBench.create({ isolation });
@@ -103,7 +103,7 @@ describe('a run of a process that stood ready', () => {
     for (const run of runs) assert.equal((await bench.reported(run)).state, 'timed_out');
   });
 
-  test('is ended at its limit with all that it started; with the node those go that were never asked', async () => {
+  test('is killed with its children at its time limit, and unused processes stop with the node', async () => {
     await using bench = await LaunchBench.create();
     const source =
       'import os, time\nif os.environ["FSCHED_INPUT_SIZE"] == "1":\n  os.fork()\n  time.sleep(1000)';
@@ -120,7 +120,7 @@ describe('a run of a process that stood ready', () => {
   });
 });
 
-test('interpreters that are known can be made ready, and no others', () => {
+test('only known interpreters with harmless options can be pre-warmed', () => {
   const isKnown = (...words: string[]): boolean => warmWords(words, 'f') !== null;
   assert.ok(
     isKnown('python3') && isKnown('/usr/bin/python3.13', '-OO') && isKnown('node', '--max-old-space-size=9'),

@@ -24,12 +24,12 @@ while True: libc.renameat2(-100, b'a', -100, b'b', 2)
 `;
 const SKIP_SWAP =
   process.getuid?.() !== 0
-    ? 'only root could remove what is of others'
+    ? 'only root can remove the files of other users'
     : spawnSync('python3', ['-c', 'import ctypes; ctypes.CDLL(None).renameat2']).status !== 0 &&
       'python3 is not installed, or its libc has no renameat2';
 
 describe('working directories', () => {
-  test('are empty when made, whatever stood in their place', async () => {
+  test('are created empty, replacing an old one', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     try {
       await mkdir(join(root, 'r-1/old'), { recursive: true });
@@ -79,7 +79,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed with names that are no text', async () => {
+  test('are removed even if file names are not valid UTF-8', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     const directory = join(root, 'r-1');
     await mkdir(directory);
@@ -89,7 +89,9 @@ describe('working directories', () => {
     await rm(root, { recursive: true });
   });
 
-  test('are removed by their owner, who loses nothing of others', { skip: SKIP_SWAP }, async () => {
+  test('are removed as their owner, so a swapped link cannot delete other files', {
+    skip: SKIP_SWAP,
+  }, async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     await chmod(root, 0o711);
     const kept = join(root, 'kept');
@@ -118,7 +120,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed by an ordinary user although a program took the permissions away', (context) => {
+  test('are removed by an unprivileged daemon even if the program removed the permissions', (context) => {
     const module = fileURLToPath(new URL('../../../node/worker/workspace/remove-tree.ts', import.meta.url));
     const isRoot = process.getuid?.() === 0;
     const root = mkdtempSync(join(tmpdir(), 'fsched-work-'));

@@ -8,13 +8,13 @@ import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';
 
 describe('Worker', () => {
-  test('that leaves carries out what it has, takes nothing new, and gives back what lasts too long', async () => {
+  test('finishes its attempts while leaving, accepts no new ones, and hands back those that remain', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     await bench.dispatch({ runId: 'r2' });
     bench.worker.leave();
     assert.equal(await bench.dispatch({ runId: 'r3' }), 'STOPPING');
-    assert.equal(await bench.dispatch(), 'ok', 'what it has it has');
+    assert.equal(await bench.dispatch(), 'ok', 'an accepted dispatch can be repeated');
     let isIdle = false;
     void bench.worker.idle().then(() => {
       isIdle = true;
@@ -25,10 +25,10 @@ describe('Worker', () => {
     assert.deepEqual(await bench.worker.giveBack(), [{ runId: 'r2', attempt: 1, term: 1 }]);
     assert.deepEqual([bench.reports.length, isIdle, bench.launcher.last.kill.aborted], [1, true, true]);
     const named = bench.worker.held().map(({ runId, phase }) => [runId, phase]);
-    assert.deepEqual(named, [['r2', 'reporting']], 'the master finds it until it is told');
+    assert.deepEqual(named, [['r2', 'reporting']], 'it stays listed until the master is told');
   });
 
-  test('tells of a start that no report follows soon', async () => {
+  test('sends a start notice only for a program that does not finish quickly', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ runId: 'short' });
     await bench.dispatch({ runId: 'long' });
@@ -40,7 +40,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.started, [{ runId: 'long', attempt: 1, term: 1, atMs: 1_700_000_000_000 }]);
   });
 
-  test('carries out a dispatch and reports the result', async () => {
+  test('executes a dispatch and reports the result', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 16, parameters: '{"a":1}' }), 'ok');
     assert.deepEqual(bench.launcher.last.order, {
@@ -89,7 +89,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), [], 'the time limit is no longer counted');
   });
 
-  test('lends a user to each attempt until nothing of it is left, and refuses when none is free', async () => {
+  test('allocates a user to each attempt until it is cleaned up, and refuses a dispatch if none is free', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 1 }), 'ok');
     assert.deepEqual([...bench.launcher.users], ['r1-1']);
@@ -105,7 +105,7 @@ describe('Worker', () => {
     assert.deepEqual([...bench.launcher.users], []);
   });
 
-  test('reserves ways until the program is over and refuses what does not fit', async () => {
+  test('reserves ways until the program ends, and refuses a dispatch that does not fit', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 5 }), 'ok');
     assert.deepEqual(bench.free(), [3, 4]);
@@ -126,7 +126,7 @@ describe('Worker', () => {
     assert.equal(
       await bench.dispatch({ runId: 'r2', ways: 4 }),
       'ok',
-      'the same order may come again after FULL',
+      'the same dispatch can be retried after FULL',
     );
   });
 
@@ -139,7 +139,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.free(), [2, 4]);
   });
 
-  test('refuses while its disk has no room, keeps what it holds, and takes runs again once it has', async () => {
+  test('refuses new runs while its disk is full, keeps its current ones, and recovers when there is space', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ runId: 'before' }), 'ok');
     bench.shortage = 'the disk is full';
@@ -153,14 +153,14 @@ describe('Worker', () => {
     assert.equal(await bench.dispatch({ runId: 'after' }), 'ok');
   });
 
-  test('drops what found no room, without a report, for the master to place it elsewhere', async () => {
+  test('drops an attempt that hit a full disk without a report, so that the master places it elsewhere', async () => {
     await using bench = await WorkerBench.create();
     bench.launcher.failure = { code: 'NO_ROOM', message: 'no space left on device' };
     assert.equal(await bench.dispatch(), 'ok');
     assert.deepEqual([bench.worker.held(), bench.reports, bench.free()], [[], [], [8, 4]]);
   });
 
-  test('refuses unknown domains, silly ways and tasks without a file, and holds nothing for them', async () => {
+  test('refuses unknown domains, invalid way counts and tasks without a file, and reserves nothing for them', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 1 }), 'UNKNOWN_DOMAIN');
     for (const ways of [0, -1, 1.5, Number.NaN, 9]) assert.equal(await bench.dispatch({ ways }), 'FULL');
@@ -173,10 +173,10 @@ describe('Worker', () => {
     assert.deepEqual(bench.free(), [8, 4]);
     assert.deepEqual(bench.worker.held(), []);
     bench.taskFile = async () => '/shelf/file';
-    assert.equal(await bench.dispatch(), 'ok', 'the same order may come again');
+    assert.equal(await bench.dispatch(), 'ok', 'the same dispatch can be retried');
   });
 
-  test('takes the same order only once, running or over', async () => {
+  test('executes a repeated dispatch only once, whether it is running or finished', async () => {
     await using bench = await WorkerBench.create();
     assert.deepEqual(await Promise.all([bench.dispatch(), bench.dispatch()]), ['ok', 'ok']);
     assert.equal(await bench.dispatch(), 'ok');
@@ -188,14 +188,14 @@ describe('Worker', () => {
     assert.equal(bench.reports.length, 1);
   });
 
-  test('refuses stale orders, by term first and then by attempt', async () => {
+  test('refuses stale dispatches, comparing the term first and then the attempt', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ term: 3, attempt: 2 }), 'ok');
     assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE');
     assert.equal(await bench.dispatch({ term: 2, attempt: 9 }), 'STALE');
     bench.launcher.last.finish();
     await settled();
-    assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE', 'also when it is over');
+    assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE', 'even after it has finished');
     assert.equal(bench.launcher.programs.length, 1);
   });
 
@@ -218,7 +218,7 @@ describe('Worker', () => {
     );
   });
 
-  test('gives up a newer order that is overtaken while it waits for its file', async () => {
+  test('abandons a dispatch that is superseded while it waits for its file', async () => {
     await using bench = await WorkerBench.create();
     const file = Promise.withResolvers<string>();
     bench.taskFile = (dispatch) => (dispatch.attempt === 1 ? file.promise : Promise.resolve('/shelf/file'));
@@ -254,17 +254,17 @@ describe('Worker', () => {
     assert.equal(bench.reports[0]?.state, 'succeeded');
   });
 
-  test('cancels what a master names or has replaced, and nothing that came after it', async () => {
+  test('cancels the named attempt or an older one, but never a newer one', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ term: 6, attempt: 2 });
-    assert.equal(bench.worker.cancel('r1', 2, 5), false, 'the same number, by the order of another master');
+    assert.equal(bench.worker.cancel('r1', 2, 5), false, 'the same number, dispatched by a newer master');
     assert.equal(bench.worker.cancel('r1', 1, 6), false);
     assert.equal(bench.launcher.last.kill.aborted, false);
     assert.equal(bench.worker.cancel('r1', 3, 6), true);
     assert.equal(bench.launcher.last.kill.aborted, true);
   });
 
-  test('cancels an attempt that runs, or that is still being prepared, and no other', async () => {
+  test('cancels an attempt that is running or being prepared, and no other', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     assert.equal(bench.worker.cancel('r1', 2), false);
@@ -287,7 +287,7 @@ describe('Worker', () => {
     );
   });
 
-  test('tells failures apart in words', async () => {
+  test('reports a different error message for each kind of failure', async () => {
     const cases: [number, string | null, RegExp][] = [
       [3, null, /exit status 3/],
       [127, null, /exit status 127, which usually means/],
@@ -323,7 +323,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.started, []);
   });
 
-  test('hands in a report again and again, more and more slowly, until a master takes it', async () => {
+  test('retries a report with backoff until a master accepts it', async () => {
     await using bench = await WorkerBench.create();
     const answers: (Delivery | Error)[] = ['retry', new Error('unreachable'), 'retry', 'accepted'];
     bench.answer = async () => {
@@ -345,7 +345,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), []);
   });
 
-  test('waits no longer than five seconds between two tries', async () => {
+  test('waits at most five seconds between two deliveries of a report', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'retry';
     await bench.dispatch();
@@ -368,7 +368,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.worker.held(), []);
   });
 
-  test('shows the output of attempts that it holds', async () => {
+  test('serves the output of its attempts', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'retry';
     await bench.dispatch();
@@ -383,7 +383,7 @@ describe('Worker', () => {
     assert.equal(bench.worker.output('r1', 2, 'stdout', 0), null);
   });
 
-  test('kills everything when its node is removed, reports nothing, and takes runs when it is let in again', async () => {
+  test('kills all attempts without reports when its node is removed, and accepts runs after rejoining', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch(), 'ok');
     bench.worker.abandonAll();
@@ -393,7 +393,7 @@ describe('Worker', () => {
     assert.equal(bench.worker.held().length, 1);
   });
 
-  test('kills everything when it stops, reports nothing and takes nothing more', async () => {
+  test('kills all attempts without reports when it stops, and refuses further dispatches', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = () => new Promise(() => undefined);
     await bench.dispatch({ runId: 'hangs', ways: 1 });
@@ -411,7 +411,7 @@ describe('Worker', () => {
   });
 });
 
-test('a result tells how many other programs were in its cache', async () => {
+test('a result includes the mean number of other programs that shared its cache', async () => {
   await using bench = await WorkerBench.create();
   await bench.dispatch();
   await bench.dispatch({ runId: 'r2' });
