@@ -1,4 +1,6 @@
-/** Moves the output files and the return value of an attempt from its worker to a quorum, before the result commits. */
+/**
+ * Moves the output files and the return value of an attempt from its worker to a quorum, before the result commits.
+ */
 import type { BlobShelf } from '../../../protocols/blob/index.ts';
 import type { AttemptResult } from '../../../protocols/schema/attempt.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';

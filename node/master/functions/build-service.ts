@@ -1,6 +1,7 @@
 /**
- * Resolves and installs dependencies. Each step is an ordinary run, so it is placed, limited, logged and cancelled like
- * one. Results are reused within a tenant only: a build executes that tenant's code and cannot be trusted by another.
+ * Resolves and installs dependencies. Each step is an ordinary run, so it is placed, limited, logged and cancelled
+ * like one. Results are reused within a tenant only: a build executes that tenant's code and cannot be trusted by
+ * another.
  */
 import type { BlobShelf } from '../../../protocols/blob/index.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
@@ -71,7 +72,9 @@ export class BuildService {
     this.#stopped.abort();
   }
 
-  /** The latest dependencies built from this manifest. The function's own come first, so a redeploy keeps its versions. */
+  /**
+   * The latest dependencies built from this manifest. The function's own come first, so a redeploy keeps its versions.
+   */
   find(task: Pick<Task, 'name' | 'tenant'>, runtime: Runtime, manifest: string): Dependencies | undefined {
     const matching = this.#built(task, runtime).filter(
       ({ dependencies }) => dependencies.manifest === manifest,

@@ -50,7 +50,9 @@ export const changesStart = (
 
 const NO_START = { serve: null, port: null, event_path: null, args: null, runtime: null, image_mode: null };
 
-/** `startOf` for a version that was an image, or becomes one. A change of the mode drops the settings of the old one. */
+/**
+ * `startOf` for a version that was an image, or becomes one. A change of the mode drops the settings of the old one.
+ */
 function imageStartOf({ deployment, command, settings }: Task, changes: SettingsPatch): SettingsPatch {
   const image = deployment?.image;
   const mode = changes.image_mode ?? modeImpliedBy(changes) ?? settings?.imageMode;

@@ -1,4 +1,6 @@
-/** The first step of a deployment: works out the future version from a request, and validates it. It changes nothing. */
+/**
+ * The first step of a deployment: works out the future version from a request, and validates it. It changes nothing.
+ */
 
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';

@@ -1,4 +1,6 @@
-/** The part of a deployment that is about an image: resolves it, decides how it starts, and pulls it once as a check. */
+/**
+ * The part of a deployment that is about an image: resolves it, decides how it starts, and pulls it once as a check.
+ */
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';

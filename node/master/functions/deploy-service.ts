@@ -1,6 +1,7 @@
 /**
  * Turns code and settings into a function version. `prepare` inspects, builds and loads it as a staged task, which no
- * name resolves to. `commit` makes it live, so a failed or interrupted deployment leaves the previous version in place.
+ * name resolves to. `commit` makes it live, so a failed or interrupted deployment leaves the previous version in
+ * place.
  */
 
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';

@@ -1,4 +1,6 @@
-/** Recognises handlers for API Gateway's REST events. Given a URL's default format, they fail or see every path as "/". */
+/**
+ * Recognises handlers for API Gateway's REST events. Given a URL's default format, they fail or see every path as "/".
+ */
 import type { FunctionSettings } from '../../../protocols/schema/function-settings.ts';
 
 const FORMAT_1 = /["']aws-serverless-express["']|\bhttpMethod\b/;

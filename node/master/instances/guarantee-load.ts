@@ -1,6 +1,7 @@
 /**
- * Estimates how many processes of a function compute at once on one domain, each with its own working set. Nodes report
- * only the mean CPUs of each period, which hides a burst of short calls. The variance between periods reveals it. Pure.
+ * Estimates how many processes of a function compute at once on one domain, each with its own working set. Nodes
+ * report only the mean CPUs of each period, which hides a burst of short calls. The variance between periods reveals
+ * it. Pure.
  */
 import { TICK_MS } from '../../invoke/policy.ts';
 

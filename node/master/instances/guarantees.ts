@@ -209,7 +209,9 @@ export class Guarantees {
       : null;
   }
 
-  /** For the largest recent input size, else the largest benchmarked one. Null without a curve that meets the target. */
+  /**
+   * For the largest recent input size, else the largest benchmarked one. Null without a curve that meets the target.
+   */
   #forecast(task: Task, spec: RunSpec, domain: DomainOffer): Forecast | null {
     const { stateStore, planner, clock } = this.#deps;
     const profiles = stateStore.profiles(task.id);

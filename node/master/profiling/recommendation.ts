@@ -1,4 +1,6 @@
-/** Turns the cache prediction of a function into advice: whether to set a slowdown limit, and what that takes. Pure. */
+/**
+ * Turns the cache prediction of a function into advice: whether to set a slowdown limit, and what that takes. Pure.
+ */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';

@@ -1,4 +1,6 @@
-/** Nodes of different releases exchange snapshots and compare fingerprints, so the recorded values must never change. */
+/**
+ * Nodes of different releases exchange snapshots and compare fingerprints, so the recorded values must never change.
+ */
 
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
