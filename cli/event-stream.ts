@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Event, Paths } from '../client/index.ts';
 import { backOff } from '../node/lib/back-off.ts';
-import { NoEventsError, readEventPieces } from '../node/present/sse-reader.ts';
+import { NoEventsError, readEventPieces } from '../node/ui/shared/sse-reader.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';

@@ -47,11 +47,11 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
   const forget = onInterrupt(() => interrupted.abort());
   try {
     await fetchTo(draft, await client.open('post', '/cluster/backup', { headers, signal }));
-    const { isFromLaterVersion, summaryOf, verifyBackup, withTables } = await import(
+    const { isFromLaterVersion, summaryOf, verifyBackup, withStateStore } = await import(
       '../../node/recovery/backup-file.ts'
     );
     const backup = await verifyBackup(createReadStream(draft));
-    const summary = isFromLaterVersion(backup.head) ? null : summaryOf(withTables(backup));
+    const summary = isFromLaterVersion(backup.head) ? null : summaryOf(withStateStore(backup));
     const { size } = await stat(draft);
     signal.throwIfAborted();
     await renameDurably(draft, file);

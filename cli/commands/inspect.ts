@@ -49,7 +49,7 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   if (!parsed.ok) throw new CliError(EXIT.USAGE, `TARGET: ${parsed.error}`);
   const credential = await credentialOf(flags);
   // libp2p is slow to load, so it is imported on demand.
-  const { inspectPeer } = await import('../../node/mesh/strangers.ts');
+  const { inspectPeer } = await import('../../node/mesh/unauthenticated-requests.ts');
   const answer = await inspectPeer(target, credential);
   if (!answer.ok) {
     const { code, message } = answer.error;

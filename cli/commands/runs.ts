@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
-import { describeMode } from '../../node/present/mode-text.ts';
-import { describeReceipt } from '../../node/present/slowdown-text.ts';
-import { describeRace } from '../../node/present/speculation-text.ts';
+import { describeMode } from '../../node/ui/shared/mode-text.ts';
 import { timesOf } from '../../node/ui/shared/run-times.ts';
+import { describeReceipt } from '../../node/ui/shared/slowdown-text.ts';
+import { describeRace } from '../../node/ui/shared/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Alias, FunctionStats } from '../../client/index.ts';
-import { aliasesOfVersion, describeErrors } from '../../node/present/alias-text.ts';
+import { aliasesOfVersion, describeErrors } from '../../node/ui/shared/alias-text.ts';
 import { describeCache, describeGuarantee } from '../../node/ui/shared/call-text.ts';
 import { describeGap } from '../../node/ui/shared/gap-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';

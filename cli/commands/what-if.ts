@@ -83,7 +83,7 @@ async function whatIf(flags: WhatIfFlags): Promise<void> {
   const tenantWaitsMs = new Map(byTenant.map(([tenant, own]) => [tenant, own.flatMap(waitOf)]));
   const answer = {
     runs: past.length,
-    recorded: summary({ waitsMs: waited, tenantWaitsMs, unplaced: 0, lastsMs: 0, waysInUse: 0 }),
+    recorded: summary({ waitsMs: waited, tenantWaitsMs, unplaced: 0, makespanMs: 0, waysInUse: 0 }),
     replayed: summary(replay(past, now, rules)),
     otherwise: summary(replay(past, then, rules, flags.policy)),
   };
@@ -98,7 +98,7 @@ interface Answer {
   readonly otherwise: Summary;
 }
 
-function summary({ waitsMs, tenantWaitsMs, unplaced, lastsMs, waysInUse }: Replay) {
+function summary({ waitsMs, tenantWaitsMs, unplaced, makespanMs, waysInUse }: Replay) {
   const at = (share: number): number => (waitsMs[Math.ceil(share * waitsMs.length) - 1] ?? 0) / 1000;
   const meanOf = (ms: readonly number[]): number => (ms.length === 0 ? 0 : mean(ms) / 1000);
   return {
@@ -106,7 +106,7 @@ function summary({ waitsMs, tenantWaitsMs, unplaced, lastsMs, waysInUse }: Repla
     median_wait_seconds: at(0.5),
     p95_wait_seconds: at(0.95),
     longest_wait_seconds: at(1),
-    lasts_seconds: lastsMs / 1000,
+    lasts_seconds: makespanMs / 1000,
     ways_in_use: waysInUse,
     never_placed: unplaced,
     tenants: [...tenantWaitsMs].map(([name, ms]) => ({

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Environment } from '../../node/config/config.ts';
 import { loadCredential } from '../../node/mesh/key-file.ts';
-import { inspectPeer } from '../../node/mesh/strangers.ts';
+import { inspectPeer } from '../../node/mesh/unauthenticated-requests.ts';
 import { printableLines } from '../../protocols/schema/text.ts';
 import type { Inspection } from '../../protocols/schema/views.ts';
 import { repeatable } from '../api-command.ts';

@@ -30,11 +30,11 @@
 import { isMember, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import type { Message, MessageOf } from './messages.ts';
-import type { Objection } from './objections.ts';
+import type { Objection } from './protocol-violations.ts';
 import type { Configuration, NodeId } from './types.ts';
 
 /** A configuration's voters and log position. Positions are ordered by term, then by index. */
-export interface Vouched {
+export interface ReportedVoters {
   readonly index: number;
   readonly term: number;
   readonly voters: readonly NodeId[];
@@ -49,21 +49,21 @@ export interface Vouched {
 const STRAGGLER_TERMS = 8;
 
 /** Limit on vouchers other than this node's own voters. A real chain of configurations has fewer. */
-const MOST_VOUCHERS = 64;
+const MAX_REPORTERS = 64;
 /**
  * Limit on the voters that one voucher can name, so that a malicious one cannot name thousands. It is far above the
  * size of any real cluster (`--voters`).
  */
-const MOST_VOUCHED = 16;
+const MAX_REPORTED_VOTERS = 16;
 
-type LeadersWord =
+type LeaderMessage =
   | MessageOf<'append'>
   | MessageOf<'heartbeat'>
   | MessageOf<'install'>
   | MessageOf<'timeout-now'>;
 
 /** Why `message` must be dropped; null if it is admissible. Its term must be at least this node's. */
-export function objectionTo(s: CoreState, from: NodeId, message: Message): Objection | null {
+export function violationOf(s: CoreState, from: NodeId, message: Message): Objection | null {
   switch (message.type) {
     case 'vote-request':
     case 'transfer-vote-request':
@@ -72,7 +72,7 @@ export function objectionTo(s: CoreState, from: NodeId, message: Message): Objec
     case 'heartbeat':
     case 'install':
     case 'timeout-now':
-      return objectionToLeader(s, from, message);
+      return leaderViolationOf(s, from, message);
     case 'voters-request':
     case 'voters-response':
       return null;
@@ -81,18 +81,18 @@ export function objectionTo(s: CoreState, from: NodeId, message: Message): Objec
   }
 }
 
-function objectionToLeader(s: CoreState, from: NodeId, message: LeadersWord): Objection | null {
+function leaderViolationOf(s: CoreState, from: NodeId, message: LeaderMessage): Objection | null {
   if (!isTrusted(s, from)) return 'not-a-voter';
-  const isSecond = message.term === s.term && s.leader !== null && s.leader !== from;
-  if (isSecond) return 'second-leader';
-  return message.type === 'append' && !isSound(message) ? 'unsound-append' : null;
+  const isSecondLeader = message.term === s.term && s.leader !== null && s.leader !== from;
+  if (isSecondLeader) return 'second-leader';
+  return message.type === 'append' && !isWellFormed(message) ? 'unsound-append' : null;
 }
 
 /**
  * Checks that the entries are consecutive from `previousIndex`, that their terms neither decrease nor exceed the
  * leader's, and that every configuration has voters.
  */
-function isSound({ previousIndex, previousTerm, entries, term }: MessageOf<'append'>): boolean {
+function isWellFormed({ previousIndex, previousTerm, entries, term }: MessageOf<'append'>): boolean {
   let before = previousTerm;
   if (before > term) return false;
   return entries.every((entry, position) => {
@@ -105,7 +105,7 @@ function isSound({ previousIndex, previousTerm, entries, term }: MessageOf<'appe
 /** Whether `id` is a voter, as far as this node can know. */
 function isTrusted(s: CoreState, id: NodeId): boolean {
   if (isVoter(s.configuration, id)) return true;
-  return s.vouched.size > 0 || !isSettled(s) ? trusted(s).has(id) : false;
+  return s.reportedBy.size > 0 || !isSettled(s) ? trusted(s).has(id) : false;
 }
 
 /** Whether the newest configuration is committed, and not empty. */
@@ -116,7 +116,7 @@ const isSettled = (s: CoreState): boolean =>
 function trusted(s: CoreState): Set<NodeId> {
   const ids = new Set(ownIds(s));
   // Iterating over a set also visits the elements that are added during the loop.
-  for (const id of ids) for (const other of s.vouched.get(id)?.voters ?? []) ids.add(other);
+  for (const id of ids) for (const other of s.reportedBy.get(id)?.voters ?? []) ids.add(other);
   return ids;
 }
 
@@ -127,19 +127,21 @@ const ownIds = (s: CoreState): readonly NodeId[] =>
     : [...ownVoters(s).voters, ...s.introducers, ...(s.lost?.voters ?? [])];
 
 /** The voters of the newest configuration in the log and, while that is uncommitted, of the previous one. */
-function ownVoters(s: CoreState): Vouched {
+function ownVoters(s: CoreState): ReportedVoters {
   const { current, previous } = s.configurations;
   const before: Configuration['voters'] = isSettled(s) ? [] : previous.voters;
   return { ...newest(s), voters: [...new Set([...current.voters, ...before])] };
 }
 
-const newest = (s: CoreState): Pick<Vouched, 'index' | 'term'> => {
+const newest = (s: CoreState): Pick<ReportedVoters, 'index' | 'term'> => {
   const { index, term } = s.configurations.newest;
   return { index, term };
 };
 
-const isLater = (a: Pick<Vouched, 'index' | 'term'>, b: Pick<Vouched, 'index' | 'term'>): boolean =>
-  a.term > b.term || (a.term === b.term && a.index > b.index);
+const isLater = (
+  a: Pick<ReportedVoters, 'index' | 'term'>,
+  b: Pick<ReportedVoters, 'index' | 'term'>,
+): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
 
 /** Whether a response from `from` may raise this node's term: it must be a voter or a recently demoted one. */
 function mayRaiseTerm(s: CoreState, from: NodeId, term: number): boolean {
@@ -153,7 +155,7 @@ export const wasAsked = (s: CoreState, from: NodeId): boolean =>
   isMember(s.configuration, from) || isTrusted(s, from);
 
 /** Asks trusted nodes for a later configuration. Called when no leader is known, as it may be an unknown voter. */
-export function askForVoters(s: CoreState): void {
+export function requestVoters(s: CoreState): void {
   const { index, term } = newest(s);
   for (const id of trusted(s)) {
     if (id !== s.id)
@@ -176,28 +178,29 @@ export function onVotersResponse(s: CoreState, from: NodeId, message: MessageOf<
   const { configurationIndex: index, configurationTerm, voters, term } = message;
   // A node's log cannot contain an entry from a term above its current one.
   if (configurationTerm > term) {
-    s.object(from, 'absurd-term');
+    s.recordViolation(from, 'absurd-term');
     return;
   }
-  const hasRoom = s.vouched.size < MOST_VOUCHERS || s.vouched.has(from) || ownIds(s).includes(from);
-  const vouched = { index, term: configurationTerm, voters: voters.slice(0, MOST_VOUCHED) };
-  if (hasRoom && isNews(s, vouched)) s.vouched.set(from, vouched);
+  const hasCapacity = s.reportedBy.size < MAX_REPORTERS || s.reportedBy.has(from) || ownIds(s).includes(from);
+  const reported = { index, term: configurationTerm, voters: voters.slice(0, MAX_REPORTED_VOTERS) };
+  if (hasCapacity && isUnknownConfiguration(s, reported)) s.reportedBy.set(from, reported);
 }
 
 /**
  * Drops claims that the log has superseded or whose sender is no longer trusted. Otherwise a removed voter, and every
  * node that it named, would stay trusted. Call after each change to the log or to `vouched`.
  */
-export function reviewVouched(s: CoreState): void {
-  if (s.vouched.size === 0 && s.vouchedVoters.length === 0) return;
-  for (const [voucher, vouched] of s.vouched) if (!isNews(s, vouched)) s.vouched.delete(voucher);
-  const believed = trusted(s);
-  for (const voucher of s.vouched.keys()) if (!believed.has(voucher)) s.vouched.delete(voucher);
-  const all = new Set([...s.vouched.values()].flatMap((vouched) => vouched.voters));
-  const isSame = all.size === s.vouchedVoters.length && s.vouchedVoters.every((id) => all.has(id));
-  if (!isSame) s.vouchedVoters = [...all];
+export function reviewReportedVoters(s: CoreState): void {
+  if (s.reportedBy.size === 0 && s.reportedVoters.length === 0) return;
+  for (const [reporter, reported] of s.reportedBy)
+    if (!isUnknownConfiguration(s, reported)) s.reportedBy.delete(reporter);
+  const trustedIds = trusted(s);
+  for (const reporter of s.reportedBy.keys()) if (!trustedIds.has(reporter)) s.reportedBy.delete(reporter);
+  const all = new Set([...s.reportedBy.values()].flatMap((reported) => reported.voters));
+  const isSame = all.size === s.reportedVoters.length && s.reportedVoters.every((id) => all.has(id));
+  if (!isSame) s.reportedVoters = [...all];
 }
 
 /** A configuration at or below the commit index is either in this node's log already or was never committed. */
-const isNews = (s: CoreState, vouched: Vouched): boolean =>
-  isLater(vouched, newest(s)) && vouched.index > s.commitIndex;
+const isUnknownConfiguration = (s: CoreState, reported: ReportedVoters): boolean =>
+  isLater(reported, newest(s)) && reported.index > s.commitIndex;

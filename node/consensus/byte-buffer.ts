@@ -8,7 +8,7 @@ export class MalformedError extends Error {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
 /** Eight LEB128 bytes hold 56 bits, enough for every safe integer. */
-const MOST_BYTES = 8;
+const MAX_VARINT_BYTES = 8;
 
 export class ByteWriter {
   #bytes = new Uint8Array(256);
@@ -20,8 +20,8 @@ export class ByteWriter {
   }
 
   /** @param value from 0 to 2^53 - 1 */
-  whole(value: number): void {
-    this.#reserve(MOST_BYTES);
+  varint(value: number): void {
+    this.#reserve(MAX_VARINT_BYTES);
     let rest = value;
     while (rest >= 0x80) {
       this.#bytes[this.#length++] = (rest % 0x80) | 0x80;
@@ -31,7 +31,7 @@ export class ByteWriter {
   }
 
   block(bytes: Uint8Array): void {
-    this.whole(bytes.length);
+    this.varint(bytes.length);
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
@@ -70,10 +70,10 @@ export class ByteReader {
     return byte;
   }
 
-  whole(): number {
+  varint(): number {
     let value = 0;
     let scale = 1;
-    for (let count = 0; count < MOST_BYTES; count += 1) {
+    for (let count = 0; count < MAX_VARINT_BYTES; count += 1) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
       scale *= 0x80;
@@ -88,9 +88,9 @@ export class ByteReader {
   /**
    * Reads an element count. Each element takes at least one byte, so a count above the remaining length is invalid.
    */
-  count(most: number): number {
-    const count = this.whole();
-    if (count > Math.min(most, this.#bytes.length - this.#at))
+  count(max: number): number {
+    const count = this.varint();
+    if (count > Math.min(max, this.#bytes.length - this.#at))
       throw new MalformedError(`a count of ${count} is over the limit`);
     return count;
   }

@@ -7,7 +7,7 @@ import { isValid } from '../../protocols/schema/check.ts';
 import { MAX_MEMBERS, NodeId as NodeIdSchema } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { ByteReader, ByteWriter, MalformedError } from './byte-buffer.ts';
-import type { Lost } from './lost.ts';
+import type { LostLog } from './lost-log.ts';
 import type { Message } from './messages.ts';
 import type { Checkpoint, Entry, HardState, NodeId } from './types.ts';
 
@@ -36,18 +36,18 @@ const NUMBERS = new Map(MESSAGES.map(([type], number) => [type, number]));
 const FLAGS: ReadonlySet<string> = new Set(['pre', 'granted']);
 const KINDS = ['noop', 'command', 'configuration'] as const;
 /** Limit on the entries in one message. `maxAppendBytes` keeps real appends far below it. */
-const MOST_ENTRIES = 65_536;
+const MAX_ENTRIES = 65_536;
 
 export function encodeMessage(message: Message): Uint8Array {
   const writer = new ByteWriter();
   const number = NUMBERS.get(message.type) ?? 0;
   writer.byte(number);
-  writer.whole(message.term);
+  writer.varint(message.term);
   const values = message as unknown as Readonly<Record<string, unknown>>;
   const [, ...fields] = MESSAGES[number] ?? [];
   for (const field of fields) {
     const value = values[field];
-    if (typeof value === 'number') writer.whole(value);
+    if (typeof value === 'number') writer.varint(value);
     else if (typeof value === 'boolean') writer.byte(value ? 1 : 0);
     else if (message.type === 'append') writeEntries(writer, message.entries);
     else if (message.type === 'voters-response') writeIds(writer, message.voters);
@@ -58,11 +58,11 @@ export function encodeMessage(message: Message): Uint8Array {
 export function decodeMessage(bytes: Uint8Array): Outcome<Message, CodecFailure> {
   return decodeWith(bytes, (reader) => {
     const [type, ...fields] = MESSAGES[reader.byte()] ?? malformed('the message is of an unknown type');
-    const message: Record<string, unknown> = { type, term: reader.whole() };
+    const message: Record<string, unknown> = { type, term: reader.varint() };
     for (const field of fields) {
       if (field === 'entries') message[field] = readEntries(reader);
       else if (field === 'voters') message[field] = readIds(reader);
-      else message[field] = FLAGS.has(field) ? readFlag(reader) : reader.whole();
+      else message[field] = FLAGS.has(field) ? readFlag(reader) : reader.varint();
     }
     return message as unknown as Message;
   });
@@ -80,48 +80,48 @@ export function decodeEntry(bytes: Uint8Array): Outcome<Entry, CodecFailure> {
 
 export function encodeHardState({ term, votedFor, commitIndex }: HardState): Uint8Array {
   const writer = new ByteWriter();
-  writer.whole(term);
+  writer.varint(term);
   writer.text(votedFor ?? '');
-  writer.whole(commitIndex);
+  writer.varint(commitIndex);
   return writer.finish();
 }
 
 export function decodeHardState(bytes: Uint8Array): Outcome<HardState, CodecFailure> {
   return decodeWith(bytes, (reader) => {
-    const term = reader.whole();
+    const term = reader.varint();
     const votedFor = reader.text();
-    return { term, votedFor: votedFor === '' ? null : checkId(votedFor), commitIndex: reader.whole() };
+    return { term, votedFor: votedFor === '' ? null : checkId(votedFor), commitIndex: reader.varint() };
   });
 }
 
 export function encodeCheckpoint({ index, term, configuration }: Checkpoint): Uint8Array {
   const writer = new ByteWriter();
-  writer.whole(index);
-  writer.whole(term);
+  writer.varint(index);
+  writer.varint(term);
   writeEntry(writer, configuration);
   return writer.finish();
 }
 
 export function decodeCheckpoint(bytes: Uint8Array): Outcome<Checkpoint, CodecFailure> {
   return decodeWith(bytes, (reader) => {
-    const [index, term, configuration] = [reader.whole(), reader.whole(), readEntry(reader)];
-    const isSound = configuration.kind === 'configuration' && configuration.index <= index;
-    return isSound ? { index, term, configuration } : malformed('a checkpoint has no configuration');
+    const [index, term, configuration] = [reader.varint(), reader.varint(), readEntry(reader)];
+    const isWellFormed = configuration.kind === 'configuration' && configuration.index <= index;
+    return isWellFormed ? { index, term, configuration } : malformed('a checkpoint has no configuration');
   });
 }
 
-export function encodeLost({ term, index, voters }: Lost): Uint8Array {
+export function encodeLost({ term, index, voters }: LostLog): Uint8Array {
   const writer = new ByteWriter();
-  writer.whole(term);
-  writer.whole(index);
+  writer.varint(term);
+  writer.varint(index);
   writeIds(writer, voters);
   return writer.finish();
 }
 
-export function decodeLost(bytes: Uint8Array): Outcome<Lost, CodecFailure> {
+export function decodeLost(bytes: Uint8Array): Outcome<LostLog, CodecFailure> {
   return decodeWith(bytes, (reader) => ({
-    term: reader.whole(),
-    index: reader.whole(),
+    term: reader.varint(),
+    index: reader.varint(),
     voters: readIds(reader),
   }));
 }
@@ -140,8 +140,8 @@ function decodeWith<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): Outc
 
 function writeEntry(writer: ByteWriter, entry: Entry): void {
   writer.byte(KINDS.indexOf(entry.kind));
-  writer.whole(entry.term);
-  writer.whole(entry.index);
+  writer.varint(entry.term);
+  writer.varint(entry.index);
   if (entry.kind === 'command') writer.block(entry.data);
   if (entry.kind !== 'configuration') return;
   writeIds(writer, entry.configuration.voters);
@@ -150,7 +150,7 @@ function writeEntry(writer: ByteWriter, entry: Entry): void {
 
 function readEntry(reader: ByteReader): Entry {
   const kind = KINDS[reader.byte()] ?? malformed('the entry is of an unknown kind');
-  const head = { term: reader.whole(), index: reader.whole() };
+  const head = { term: reader.varint(), index: reader.varint() };
   if (kind === 'noop') return { ...head, kind };
   if (kind === 'command') return { ...head, kind, data: reader.block() };
   const [voters, learners] = [readIds(reader), readIds(reader)];
@@ -160,18 +160,18 @@ function readEntry(reader: ByteReader): Entry {
 }
 
 function writeIds(writer: ByteWriter, ids: readonly NodeId[]): void {
-  writer.whole(ids.length);
+  writer.varint(ids.length);
   for (const id of ids) writer.text(id);
 }
 
 function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
-  writer.whole(entries.length);
+  writer.varint(entries.length);
   for (const entry of entries) writeEntry(writer, entry);
 }
 
 function readEntries(reader: ByteReader): Entry[] {
   const entries: Entry[] = [];
-  for (let left = reader.count(MOST_ENTRIES); left > 0; left -= 1) entries.push(readEntry(reader));
+  for (let left = reader.count(MAX_ENTRIES); left > 0; left -= 1) entries.push(readEntry(reader));
   return entries;
 }
 

@@ -2,15 +2,15 @@
  * The core's state and its primitive mutations. The Raft rules that use them are in `roles.ts`, `elections.ts`,
  * `replication.ts`, `following.ts` and `proposals.ts`.
  */
-import type { Vouched } from './admission.ts';
+import type { ReportedVoters } from './admission.ts';
 import { ConfigurationHistory, ORIGIN } from './configuration.ts';
 import { Durability } from './durability.ts';
 import { ConsensusError } from './errors.ts';
 import { entryBytes, RaftLog } from './log.ts';
-import type { Lost } from './lost.ts';
+import type { LostLog } from './lost-log.ts';
 import type { Behind, Effects, Message, MessageBody, Outgoing, Persist, Proposed } from './messages.ts';
-import type { Objection, Refused } from './objections.ts';
 import type { Progress } from './progress.ts';
+import type { DroppedMessage, Objection } from './protocol-violations.ts';
 import type { Transfer } from './transfer.ts';
 import type { Checkpoint, Entry, HardState, NodeId } from './types.ts';
 
@@ -21,7 +21,7 @@ export interface CoreOptions {
   /** Election timeouts lie in [electionTicks, 2 * electionTicks). This is also the length of the leader's lease. */
   readonly electionTicks: number;
   /** A follower whose connection to the leader was lost campaigns within this many ticks. */
-  readonly hurryTicks: number;
+  readonly fastElectionTicks: number;
   /** Limit on the total size of one append's entries. A single larger entry is still sent. */
   readonly maxAppendBytes: number;
   /** Limit on in-flight appends per follower. */
@@ -39,11 +39,11 @@ export interface CoreSeed {
   /** The last index that the state machine has already applied. @default the index of `base` */
   readonly appliedIndex?: number;
   /** Null if the log is intact. @default null */
-  readonly lost?: Lost | null;
+  readonly lost?: LostLog | null;
 }
 
 /** The subset of `Random` that the core uses. */
-export interface Dice {
+export interface RandomSource {
   /** Uniform in [0, 1). */
   next(): number;
 }
@@ -52,7 +52,7 @@ export type CoreRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
 export class CoreState {
   readonly options: CoreOptions;
-  readonly dice: Dice;
+  readonly random: RandomSource;
   readonly log: RaftLog;
   readonly configurations: ConfigurationHistory;
   readonly durability: Durability;
@@ -64,7 +64,7 @@ export class CoreState {
   appliedIndex: number;
 
   /** While this is set, the node neither votes nor campaigns. */
-  lost: Lost | null;
+  lost: LostLog | null;
 
   role: CoreRole = 'follower';
   leader: NodeId | null = null;
@@ -75,14 +75,14 @@ export class CoreState {
   /** When `elapsed` reaches it, a voter campaigns. */
   timeout = 0;
   /** Campaigns since the connection to the leader broke, during which timeouts are shortened; otherwise null. */
-  hurry: number | null = null;
+  fastElections: number | null = null;
 
   /** Election timeouts since the last message from a leader. */
   timeouts = 0;
   /** Configurations later than this node's that trusted nodes have reported, by sender (`reviewVouched`). */
-  readonly vouched = new Map<NodeId, Vouched>();
+  readonly reportedBy = new Map<NodeId, ReportedVoters>();
   /** All voters named in `vouched`. Replaced on each change, never mutated. */
-  vouchedVoters: readonly NodeId[] = [];
+  reportedVoters: readonly NodeId[] = [];
   introducers: readonly NodeId[] = [];
 
   /** Candidate only: the votes received so far. */
@@ -105,12 +105,12 @@ export class CoreState {
   #unsavedFrom: number | null = null;
   #hardStateChanged = false;
   #proposed: Proposed | null = null;
-  #refused: Refused | null = null;
+  #refused: DroppedMessage | null = null;
   #behind: Behind | null = null;
 
-  constructor(options: CoreOptions, seed: CoreSeed, dice: Dice) {
+  constructor(options: CoreOptions, seed: CoreSeed, random: RandomSource) {
     this.options = options;
-    this.dice = dice;
+    this.random = random;
     const base = seed.base ?? ORIGIN;
     this.log = new RaftLog(seed.entries, base);
     this.configurations = new ConfigurationHistory(seed.entries, base.configuration);
@@ -177,7 +177,7 @@ export class CoreState {
     this.commitIndex = index;
   }
 
-  answerProposal(proposed: Proposed): void {
+  recordProposal(proposed: Proposed): void {
     this.#proposed = proposed;
   }
 
@@ -186,8 +186,8 @@ export class CoreState {
   }
 
   /** Records that the current message is dropped as a protocol violation. */
-  object(peer: NodeId, objection: Objection): void {
-    this.#refused = { peer, objection };
+  recordViolation(peer: NodeId, violation: Objection): void {
+    this.#refused = { peer, violation };
   }
 
   /** Returns and clears the accumulated effects. Called once after each input. */
@@ -196,7 +196,7 @@ export class CoreState {
     const barrier = this.durability.barrier;
     const messages: Outgoing[] = [];
     for (const { to, message } of this.#messages) {
-      messages.push({ to, message, after: makesPromise(message) ? barrier : 0 });
+      messages.push({ to, message, after: needsDurability(message) ? barrier : 0 });
     }
     const committed = this.log.range(this.appliedIndex + 1, this.commitIndex);
     this.appliedIndex = this.commitIndex;
@@ -225,7 +225,7 @@ export class CoreState {
 }
 
 /** Whether the message promises something that has to survive a crash of its sender. */
-function makesPromise(message: Message): boolean {
+function needsDurability(message: Message): boolean {
   switch (message.type) {
     case 'vote-request':
       return !message.pre;

@@ -6,30 +6,30 @@
  * Ongaro's thesis. Writes are asynchronous: inputs may be stepped while the disk is busy.
  */
 import {
-  askForVoters,
-  objectionTo,
   onVotersRequest,
   onVotersResponse,
-  reviewVouched,
+  requestVoters,
+  reviewReportedVoters,
+  violationOf,
   wasAsked,
 } from './admission.ts';
 import { isMember } from './configuration.ts';
-import { type CoreOptions, type CoreSeed, CoreState, type Dice } from './core-state.ts';
+import { type CoreOptions, type CoreSeed, CoreState, type RandomSource } from './core-state.ts';
 import {
   countOwnVote,
+  hasRecentLeader,
   onLeaderUnreachable,
   onVoteRequest,
   onVoteResponse,
   tickElection,
-  upholdsLeader,
 } from './elections.ts';
 import { ConsensusError } from './errors.ts';
 import { onAppend, onHeartbeat, onInstall } from './following.ts';
 import type { RaftLog } from './log.ts';
-import { reviewLost } from './lost.ts';
+import { reviewLostLog } from './lost-log.ts';
 import type { Effects, Input, Message } from './messages.ts';
 import { propose, proposeChange } from './proposals.ts';
-import { askRound, beginRound, onRoundAnswered } from './reads.ts';
+import { beginRound, onRoundResponse, probeRound } from './reads.ts';
 import {
   advanceCommit,
   broadcastAppends,
@@ -40,16 +40,16 @@ import {
 } from './replication.ts';
 import { becomeFollower, hasActiveQuorum, isActive, isStalled, resetElectionTimer } from './roles.ts';
 import type { StatusHead } from './status-view.ts';
-import { beginTransfer, onTimeoutNow, pursueTransfer } from './transfer.ts';
+import { advanceTransfer, beginTransfer, onTimeoutNow } from './transfer.ts';
 import type { Checkpoint, ConsensusStatus, HardState, NodeId, PeerProgress } from './types.ts';
 
 export class RaftCore {
   readonly #state: CoreState;
 
   /** @throws ConsensusError CORRUPT when `seed` contradicts itself */
-  constructor(options: CoreOptions, seed: CoreSeed, dice: Dice) {
+  constructor(options: CoreOptions, seed: CoreSeed, dice: RandomSource) {
     this.#state = new CoreState(options, seed, dice);
-    reviewLost(this.#state);
+    reviewLostLog(this.#state);
     resetElectionTimer(this.#state);
   }
 
@@ -85,7 +85,7 @@ export class RaftCore {
         break;
       case 'persisted':
         s.durability.confirm(input.sequence);
-        reviewLost(s);
+        reviewLostLog(s);
         countOwnVote(s, input.sequence);
         if (s.role === 'leader') advanceCommit(s);
         break;
@@ -94,11 +94,11 @@ export class RaftCore {
         break;
       case 'introduce':
         s.introducers = input.by;
-        if (!isMember(s.configuration, s.id)) askForVoters(s);
+        if (!isMember(s.configuration, s.id)) requestVoters(s);
         break;
     }
-    reviewVouched(s);
-    pursueTransfer(s);
+    reviewReportedVoters(s);
+    advanceTransfer(s);
     return s.takeEffects();
   }
 
@@ -150,7 +150,7 @@ export class RaftCore {
       leader: s.leader,
       ready: s.role === 'leader' && s.log.termAt(s.appliedIndex) === s.term,
       configuration: s.configuration,
-      vouched: s.vouchedVoters,
+      vouched: s.reportedVoters,
     };
   }
 
@@ -158,7 +158,7 @@ export class RaftCore {
     const s = this.#state;
     const progress = new Map<NodeId, PeerProgress>();
     for (const [id, peer] of s.progress) {
-      const active = peer.hasAnswered && isActive(s, peer);
+      const active = peer.hasResponded && isActive(s, peer);
       const caughtUp = peer.match > 0 && peer.match >= s.heartbeatCommits.before;
       progress.set(id, { matchIndex: peer.match, nextIndex: peer.next, active, caughtUp });
     }
@@ -183,7 +183,7 @@ function tick(s: CoreState): void {
   s.heartbeatElapsed++;
   if (s.heartbeatElapsed < s.options.heartbeatTicks) return;
   broadcastHeartbeats(s);
-  askRound(s);
+  probeRound(s);
 }
 
 function onUnreachable(s: CoreState, peer: NodeId): void {
@@ -209,19 +209,19 @@ function onMessage(s: CoreState, from: NodeId, message: Message): void {
   } else if (isResponse(message) && !wasAsked(s, from)) {
     return;
   } else if (message.term < s.term) {
-    answerEarlierTerm(s, from, message);
+    onEarlierTerm(s, from, message);
   } else {
-    const objection = objectionTo(s, from, message);
-    if (objection !== null) s.object(from, objection);
-    else if (message.term === s.term || meetLaterTerm(s, from, message)) dispatch(s, from, message);
+    const objection = violationOf(s, from, message);
+    if (objection !== null) s.recordViolation(from, objection);
+    else if (message.term === s.term || onLaterTerm(s, from, message)) dispatch(s, from, message);
   }
 }
 
 /** Reacts to a message from a later term. Returns whether the message should then be dispatched. */
-function meetLaterTerm(s: CoreState, from: NodeId, message: Message): boolean {
+function onLaterTerm(s: CoreState, from: NodeId, message: Message): boolean {
   switch (message.type) {
     case 'vote-request':
-      if (upholdsLeader(s, from)) return false;
+      if (hasRecentLeader(s, from)) return false;
       if (!message.pre) becomeFollower(s, message.term, null);
       return true;
     case 'vote-response':
@@ -244,7 +244,7 @@ function meetLaterTerm(s: CoreState, from: NodeId, message: Message): boolean {
  * Responds to a request from an earlier term with the current term. With pre-vote and check-quorum, ignoring it could
  * leave the sender unaware of the later term and this node cut off indefinitely (etcd-io/etcd#8501).
  */
-function answerEarlierTerm(s: CoreState, from: NodeId, message: Message): void {
+function onEarlierTerm(s: CoreState, from: NodeId, message: Message): void {
   if (message.type === 'vote-request' || message.type === 'transfer-vote-request') {
     const pre = message.type === 'vote-request' && message.pre;
     s.send(from, { type: 'vote-response', pre, granted: false });
@@ -280,7 +280,7 @@ function dispatch(s: CoreState, from: NodeId, message: Message): void {
       onAppendAccepted(s, from, message);
       break;
     case 'append-rejected':
-      if (!onRoundAnswered(s, from, message.previousIndex)) onAppendRejected(s, from, message);
+      if (!onRoundResponse(s, from, message.previousIndex)) onAppendRejected(s, from, message);
       break;
     case 'heartbeat-response':
       onHeartbeatResponse(s, from);

@@ -10,19 +10,19 @@ import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
 import { RaftCore } from './core.ts';
 import { ConsensusError } from './errors.ts';
-import { type FetchPart, type ImagePart, Images } from './images.ts';
 import type { LogStore } from './log-store.ts';
 import { loadLost, saveLost } from './lost-record.ts';
 import type { Behind, Input, Persist, Proposed } from './messages.ts';
-import { OBJECTIONS, type Objection, ObjectionBook, type PeerObjection } from './objections.ts';
 import { type ConsensusOptions, planTicks, type TickPlan } from './options.ts';
-import { CommandDesk, ProposalLedger, type ProposalOutcome } from './proposal-ledger.ts';
-import { ReadDesk } from './read-desk.ts';
+import { PendingTransfers } from './pending-transfers.ts';
+import { PendingCommands, ProposalLedger, type ProposalOutcome } from './proposal-ledger.ts';
+import { type Objection, type PeerViolation, ProtocolViolations, VIOLATIONS } from './protocol-violations.ts';
+import { ReadIndexQueue } from './read-index-queue.ts';
 import { Replica } from './replica.ts';
-import { emptyStatus, type StatusHead, sameHead, withdrawn } from './status-view.ts';
+import { type FetchChunk, type SnapshotChunk, Snapshotter } from './snapshotter.ts';
+import { emptyStatus, inactiveStatus, type StatusHead, sameHead } from './status-view.ts';
 import { isPlausibleTerm, withPlausibleTerm } from './terms.ts';
 import { chooseSuccessor } from './transfer.ts';
-import { TransferDesk } from './transfer-desk.ts';
 import type {
   Committed,
   ConfigurationChange,
@@ -50,14 +50,14 @@ export interface ConsensusDependencies<Result> {
   /** Empty at `start`. It receives the snapshot, if any, and then the committed entries. */
   readonly machine: StateMachine<Result>;
   /** Fetches one chunk of another member's snapshot. */
-  readonly fetchPart: FetchPart;
+  readonly fetchChunk: FetchChunk;
   readonly logger: Logger;
 }
 
 /** How many election timeouts a transfer waits for a new leader before it fails as UNKNOWN. */
 const TRANSFER_TIMEOUTS = 2;
 
-const ABSTAINS =
+const ABSTENTION_WARNING =
   'its log was damaged: it does not vote until the other members have restored its acknowledged entries, at the latest after the next election';
 
 interface Running {
@@ -69,25 +69,25 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   readonly #options: ConsensusOptions;
   readonly #deps: ConsensusDependencies<Result>;
   readonly #plan: TickPlan;
-  readonly #commands = new CommandDesk<Result>();
+  readonly #commands = new PendingCommands<Result>();
   readonly #changes = new ProposalLedger<undefined>();
-  readonly #reads = new ReadDesk();
-  readonly #transfers = new TransferDesk();
+  readonly #reads = new ReadIndexQueue();
+  readonly #transfers = new PendingTransfers();
   readonly #listeners = new Set<(status: ConsensusStatus) => void>();
   #phase: 'idle' | 'running' | 'stopped' | 'failed' = 'idle';
   #running: Running | null = null;
   #write: Promise<void> = Promise.resolve();
   #stopTicks: Cancel | null = null;
-  #shown: StatusHead | null = null;
-  readonly #objections = new ObjectionBook();
+  #lastNotified: StatusHead | null = null;
+  readonly #violations = new ProtocolViolations();
   #introducers: readonly NodeId[] = [];
-  readonly #images: Images;
+  readonly #snapshotter: Snapshotter;
 
   constructor(options: ConsensusOptions, dependencies: ConsensusDependencies<Result>) {
     this.#options = options;
     this.#deps = dependencies;
     this.#plan = planTicks(options);
-    this.#images = new Images(this.#plan.images, dependencies);
+    this.#snapshotter = new Snapshotter(this.#plan.snapshots, dependencies);
   }
 
   /** Loads the log and replays what is known to be committed. @throws LogStoreError, ConsensusError CORRUPT */
@@ -131,7 +131,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     const refusal = this.#refusal();
     if (refusal !== null) return fail(refusal);
     return new Promise((settle) => {
-      if (this.#reads.enter(settle)) this.#deps.clock.soon(() => this.#beginRound());
+      if (this.#reads.enqueue(settle)) this.#deps.clock.soon(() => this.#beginRound());
     });
   }
 
@@ -165,24 +165,24 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
       else this.#transfers.expect(successor, proposed.term, resolve);
     });
     const { tickMs, core } = this.#plan;
-    const giveUp = (): void => this.#transfers.fail({ code: 'UNKNOWN' });
-    const cancel = this.#deps.clock.after(TRANSFER_TIMEOUTS * core.electionTicks * tickMs, giveUp);
+    const abandon = (): void => this.#transfers.fail({ code: 'UNKNOWN' });
+    const cancel = this.#deps.clock.after(TRANSFER_TIMEOUTS * core.electionTicks * tickMs, abandon);
     return promise.finally(cancel);
   }
 
   status(): ConsensusStatus {
     if (this.#running === null) return emptyStatus(this.#options.id);
     const status = this.#running.core.status();
-    return this.#phase === 'running' ? status : withdrawn(status);
+    return this.#phase === 'running' ? status : inactiveStatus(status);
   }
 
   /** A health warning for this node's operator; null if there is none. */
   get trouble(): string | null {
-    return this.#running?.core.abstains === true ? ABSTAINS : null;
+    return this.#running?.core.abstains === true ? ABSTENTION_WARNING : null;
   }
 
-  objections(): readonly PeerObjection[] {
-    return this.#objections.list();
+  violations(): readonly PeerViolation[] {
+    return this.#violations.list();
   }
 
   introduce(by: readonly NodeId[]): void {
@@ -228,24 +228,27 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     if (this.#running === null || this.#phase !== 'running') return;
     const message = decodeMessage(frame);
     if (!message.ok) {
-      this.#object(from, 'malformed', message.error.message);
+      this.#recordViolation(from, 'malformed', message.error.message);
     } else if (!isPlausibleTerm(message.value.term, this.#deps.clock.nowMs())) {
-      this.#object(from, 'absurd-term', `term ${message.value.term}`);
+      this.#recordViolation(from, 'absurd-term', `term ${message.value.term}`);
     } else {
       this.#step({ type: 'message', from, message: message.value });
     }
   }
 
-  #object(peer: NodeId, objection: Objection, detail?: string): void {
-    const count = this.#objections.note(peer, objection, this.#deps.clock.monotonicMs());
+  #recordViolation(peer: NodeId, violation: Objection, detail?: string): void {
+    const count = this.#violations.record(peer, violation, this.#deps.clock.monotonicMs());
     if (count === null) return;
-    const { severity, says } = OBJECTIONS[objection];
-    this.#deps.logger[severity]({ peer, objection, says, detail, count }, 'consensus frame dropped');
+    const { severity, says } = VIOLATIONS[violation];
+    this.#deps.logger[severity](
+      { peer, objection: violation, says, detail, count },
+      'consensus frame dropped',
+    );
   }
 
   /** Serves a snapshot chunk to a member that needs entries which this log has compacted; see `FetchPart`. */
-  async imagePart(index: number | null, number: number): Promise<ImagePart | null> {
-    return this.#phase === 'running' ? this.#images.part(index, number) : null;
+  async snapshotChunk(index: number | null, number: number): Promise<SnapshotChunk | null> {
+    return this.#phase === 'running' ? this.#snapshotter.part(index, number) : null;
   }
 
   /**
@@ -273,7 +276,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     const { store, random, link, machine } = this.#deps;
     const stored = withPlausibleTerm(await store.load());
     machine.reset();
-    await this.#images.restore(stored.image);
+    await this.#snapshotter.restore(stored.image);
     const appliedIndex = stored.image?.at.index ?? stored.base.index;
     const lost = await loadLost(store);
     const core = new RaftCore(this.#plan.core, { ...stored, appliedIndex, lost }, random);
@@ -281,7 +284,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
       write: (persist) => this.#beginWrite(replica, persist),
       send: (to, message) => link.send(to, encodeMessage(message)),
       apply: (entry) => this.#apply(entry),
-      refused: ({ peer, objection }) => this.#object(peer, objection),
+      refused: ({ peer, violation }) => this.#recordViolation(peer, violation),
       behind: (behind) => void this.#catchUp(behind),
     });
     return { core, replica };
@@ -304,7 +307,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     this.#stopTicks?.();
     this.#failProposals(failure);
     this.#transfers.fail(failure);
-    await this.#images.rest();
+    await this.#snapshotter.rest();
     await this.#write;
     // After a stop, keep the core so that its status can still be read.
     if (this.#phase !== 'running') this.#running = running;
@@ -325,7 +328,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
 
   async #compact({ core, replica }: Running): Promise<void> {
     try {
-      const base = await this.#images.make(core);
+      const base = await this.#snapshotter.create(core);
       if (base === null || this.#running?.replica !== replica) return;
       this.#step({ type: 'compacted', index: base.index });
     } catch (error) {
@@ -336,16 +339,19 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   /** Installs the leader's snapshot, because the leader has compacted entries that this node lacks. */
   async #catchUp(behind: Behind): Promise<void> {
     const running = this.#running;
-    const image = await this.#images.bring(behind);
-    if (image === null || running === null || this.#running !== running || this.#phase !== 'running') return;
-    const { at } = image;
+    const snapshot = await this.#snapshotter.download(behind);
+    if (snapshot === null || running === null || this.#running !== running || this.#phase !== 'running')
+      return;
+    const { at } = snapshot;
     const { term, votedFor, commitIndex } = running.core.hardState();
     // An election may have happened during the download. A log must not end in a term above the node's current term,
     // so the node has to learn of that term first.
     if (at.index <= commitIndex || at.term > term) return;
     const hardState = { term, votedFor, commitIndex: at.index };
     // `#rewrite` reports a failure itself, and stops consensus.
-    await this.#rewrite(() => this.#deps.store.begin({ image, base: at, hardState })).catch(() => undefined);
+    await this.#rewrite(() => this.#deps.store.begin({ image: snapshot, base: at, hardState })).catch(
+      () => undefined,
+    );
   }
 
   #flush(): void {
@@ -382,12 +388,12 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     if (wasLeader && head.role !== 'leader') this.#failProposals({ code: 'UNKNOWN' });
     this.#transfers.follow(head, running.core.successor);
     if (running.core.isConfirmed && this.#reads.confirmed()) this.#deps.clock.soon(() => this.#beginRound());
-    if (this.#images.isDue) void this.#compact(running);
+    if (this.#snapshotter.isDue) void this.#compact(running);
     this.#notify();
   }
 
   #apply(entry: Entry): void {
-    this.#images.applied(entry);
+    this.#snapshotter.applied(entry);
     const { index, term } = entry;
     if (entry.kind === 'command') {
       this.#commands.applied(index, term, this.#deps.machine.apply(entry.data, index));
@@ -416,8 +422,9 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
 
   #notify(): void {
     const head = this.#running?.core.head() ?? emptyStatus(this.#options.id);
-    if (this.#phase === 'running' && this.#shown !== null && sameHead(this.#shown, head)) return;
-    this.#shown = head;
+    if (this.#phase === 'running' && this.#lastNotified !== null && sameHead(this.#lastNotified, head))
+      return;
+    this.#lastNotified = head;
     const status = this.status();
     for (const listener of [...this.#listeners]) listener(status);
   }

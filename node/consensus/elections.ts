@@ -1,5 +1,5 @@
 /** Pre-vote and election (Raft, section 5.2 and 5.4.1; Ongaro's thesis, sections 4.2.3 and 9.6). */
-import { askForVoters } from './admission.ts';
+import { requestVoters } from './admission.ts';
 import { isVoter, quorum } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import type { MessageOf } from './messages.ts';
@@ -15,7 +15,7 @@ export function tickElection(s: CoreState): void {
     if (s.elapsed < s.timeout) return;
     s.timeouts++;
     resetElectionTimer(s);
-    askForVoters(s);
+    requestVoters(s);
     return;
   }
   const { voters } = s.configuration;
@@ -24,7 +24,7 @@ export function tickElection(s: CoreState): void {
   // A node with a stalled disk could not lead.
   if (isStalled(s)) return;
   // Skip this on the first timeout, because most elections do not need it.
-  if (s.timeouts++ > 0) askForVoters(s);
+  if (s.timeouts++ > 0) requestVoters(s);
   startPreVote(s);
 }
 
@@ -44,7 +44,7 @@ function startPreVote(s: CoreState): void {
   s.role = 'pre-candidate';
   s.leader = null;
   s.ownVoteAfter = null;
-  if (s.hurry !== null) s.hurry++;
+  if (s.fastElections !== null) s.fastElections++;
   resetElectionTimer(s);
   s.votes = new Map([[s.id, true]]);
   requestVotes(s, { type: 'vote-request', pre: true }, s.term + 1);
@@ -65,11 +65,11 @@ export function startElection(s: CoreState, request: VoteRequest = 'vote-request
 }
 
 type VoteRequest = 'vote-request' | 'transfer-vote-request';
-type Asked =
+type VoteRequestKind =
   | { readonly type: 'vote-request'; readonly pre: boolean }
   | { readonly type: 'transfer-vote-request' };
 
-function requestVotes(s: CoreState, asked: Asked, term: number): void {
+function requestVotes(s: CoreState, asked: VoteRequestKind, term: number): void {
   const { lastIndex, lastTerm } = s.log;
   for (const id of s.configuration.voters) {
     if (id !== s.id) s.send(id, { ...asked, lastIndex, lastTerm }, term);
@@ -109,7 +109,7 @@ function countVotes(s: CoreState): void {
  * Whether this node ignores vote requests because it recently heard from a leader other than `candidate` (thesis,
  * section 4.2.3). A leader that requests votes itself has evidently stepped down.
  */
-export function upholdsLeader(s: CoreState, candidate: NodeId): boolean {
+export function hasRecentLeader(s: CoreState, candidate: NodeId): boolean {
   if (s.role === 'leader') return true;
   return s.leader !== null && s.leader !== candidate && s.elapsed < s.options.electionTicks;
 }
@@ -124,7 +124,7 @@ export function onVoteRequest(s: CoreState, from: NodeId, message: MessageOf<'vo
   // A pre-vote neither records a vote nor resets the election timer.
   if (pre || !granted) return;
   s.voteFor(from);
-  s.hurry = null;
+  s.fastElections = null;
   resetElectionTimer(s);
 }
 
@@ -146,7 +146,7 @@ export function onLeaderUnreachable(s: CoreState): void {
   const turn = (others.indexOf(s.id) + s.term) % count;
   const left = Math.max(1, s.timeout - s.elapsed);
   s.leader = null;
-  s.hurry = 0;
+  s.fastElections = 0;
   s.elapsed = 0;
-  s.timeout = Math.min(left, 1 + Math.floor((turn / count) * s.options.hurryTicks));
+  s.timeout = Math.min(left, 1 + Math.floor((turn / count) * s.options.fastElectionTicks));
 }

@@ -1,16 +1,16 @@
 /** The receiving side of appends and heartbeats (Raft, figure 2, AppendEntries RPC). */
 import type { CoreState } from './core-state.ts';
 import type { MessageOf } from './messages.ts';
-import { hearLeader } from './roles.ts';
+import { onLeaderMessage } from './roles.ts';
 import type { NodeId } from './types.ts';
 
 export function onAppend(s: CoreState, from: NodeId, message: MessageOf<'append'>): void {
   const { previousIndex, previousTerm, entries } = message;
   if (contradictsCommit(s, message)) {
-    s.object(from, 'contradicts-commit');
+    s.recordViolation(from, 'contradicts-commit');
     return;
   }
-  hearLeader(s, from);
+  onLeaderMessage(s, from);
   if (previousIndex < s.commitIndex) {
     // A stale append: the log already matches the leader's up to the commit index.
     s.send(from, { type: 'append-accepted', matchIndex: s.commitIndex });
@@ -47,14 +47,14 @@ function contradictsCommit(s: CoreState, message: MessageOf<'append'>): boolean 
 }
 
 export function onInstall(s: CoreState, from: NodeId, { index }: MessageOf<'install'>): void {
-  hearLeader(s, from);
+  onLeaderMessage(s, from);
   // No snapshot is needed, because the logs already agree up to the commit index.
   if (index <= s.commitIndex) s.send(from, { type: 'append-accepted', matchIndex: s.commitIndex });
   else s.lacksEntries({ leader: from, index });
 }
 
 export function onHeartbeat(s: CoreState, from: NodeId, message: MessageOf<'heartbeat'>): void {
-  hearLeader(s, from);
+  onLeaderMessage(s, from);
   // The leader caps this at our match index, so an index beyond our log refers to entries that we have since lost.
   if (message.commitIndex <= s.log.lastIndex) s.commitTo(message.commitIndex);
   s.send(from, { type: 'heartbeat-response' });

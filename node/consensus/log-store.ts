@@ -11,11 +11,11 @@ export interface StoredLog {
   /** Ascending, without gaps. */
   readonly entries: readonly Entry[];
   /** The snapshot, taken at `base` or later; null if the log was never compacted. */
-  readonly image: Image | null;
+  readonly image: Snapshot | null;
 }
 
 /** A stored snapshot of the state after entry `at`. */
-export interface Image {
+export interface Snapshot {
   readonly at: Checkpoint;
   readonly chunks: number;
   readonly bytes: number;
@@ -28,9 +28,9 @@ export interface LogWrite {
 }
 
 /** A new start of the log; see `LogStore.begin`. */
-export interface Beginning {
+export interface LogStart {
   /** The snapshot, whose chunks are already written. It covers all entries up to its index. */
-  readonly image: Image;
+  readonly image: Snapshot;
   /** Entries up to and including this one are deleted. */
   readonly base: Checkpoint;
   /** Written in the same atomic write; null leaves it unchanged. */
@@ -56,7 +56,7 @@ export interface LogStore extends AsyncDisposable {
    * Atomically replaces the log's prefix with the snapshot. Entries after `base` are retained if the log contains
    * `base`. Otherwise the log has diverged or is too short, and all of it is deleted.
    */
-  begin(beginning: Beginning): Promise<void>;
+  begin(beginning: LogStart): Promise<void>;
   /** Null if the chunk does not exist. */
   readChunk(index: number, number: number): Promise<Uint8Array | null>;
   /** Atomically deletes the log, the snapshot and the hard state. Per-node values remain. */

@@ -2,12 +2,12 @@
 import { MalformedError } from './byte-buffer.ts';
 import { decodeLost, encodeLost } from './codec.ts';
 import { type LogStore, LogStoreError } from './log-store.ts';
-import type { Lost } from './lost.ts';
+import type { LostLog } from './lost-log.ts';
 
 const NAME = 'lost';
 
 /** @throws LogStoreError */
-export async function loadLost(store: Pick<LogStore, 'get'>): Promise<Lost | null> {
+export async function loadLost(store: Pick<LogStore, 'get'>): Promise<LostLog | null> {
   const bytes = await store.get(NAME);
   if (bytes === null) return null;
   const lost = decodeLost(bytes);
@@ -17,5 +17,5 @@ export async function loadLost(store: Pick<LogStore, 'get'>): Promise<Lost | nul
 }
 
 /** Null deletes the record, when nothing is missing or the missing entries no longer matter. */
-export const saveLost = (store: Pick<LogStore, 'put'>, lost: Lost | null): Promise<void> =>
+export const saveLost = (store: Pick<LogStore, 'put'>, lost: LostLog | null): Promise<void> =>
   store.put(NAME, lost && encodeLost(lost));

@@ -31,7 +31,7 @@ export interface MembershipView {
    * leave can determine whether the second can leave at all.
    * @default the members that are alive
    */
-  readonly answering?: readonly NodeId[];
+  readonly responsive?: readonly NodeId[];
 }
 
 /**
@@ -121,4 +121,4 @@ function staysAliveWithout(view: MembershipView, id: NodeId): boolean {
 
 const isAlive = (view: MembershipView, id: NodeId): boolean =>
   id === view.self ||
-  (view.answering?.includes(id) ?? view.members.some((member) => member.id === id && member.alive));
+  (view.responsive?.includes(id) ?? view.members.some((member) => member.id === id && member.alive));

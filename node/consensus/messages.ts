@@ -1,5 +1,5 @@
 /** The core's inputs and effects. */
-import type { Refused } from './objections.ts';
+import type { DroppedMessage } from './protocol-violations.ts';
 import type { ConfigurationChange, Entry, HardState, NodeId } from './types.ts';
 
 /**
@@ -142,7 +142,7 @@ export interface Effects {
   /** Set for every `install` message while this node needs a snapshot; otherwise null. */
   readonly behind: Behind | null;
   /** Set if the message was dropped as a protocol violation; otherwise null. */
-  readonly refused: Refused | null;
+  readonly refused: DroppedMessage | null;
 }
 
 /** One write that leaves the disk as `first` and then `second` would. */

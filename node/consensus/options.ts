@@ -1,6 +1,6 @@
 /** The driver's options, their defaults and their conversion to ticks. */
 import type { CoreOptions } from './core-state.ts';
-import type { ImageOptions } from './images.ts';
+import type { SnapshotOptions } from './snapshotter.ts';
 import type { NodeId } from './types.ts';
 
 export interface ConsensusOptions {
@@ -21,11 +21,11 @@ export interface ConsensusOptions {
   /** Limit on the size of one command. @default 1048576 */
   readonly maxEntryBytes?: number;
   /** See `ImageOptions`. @default 10000 */
-  readonly imageEntries?: number;
+  readonly snapshotEntries?: number;
   /** @default 33554432 */
-  readonly imageBytes?: number;
+  readonly snapshotBytes?: number;
   /** @default 2000 */
-  readonly keptEntries?: number;
+  readonly trailingEntries?: number;
   /**
    * Called when the disk or a peer violates an invariant (`LogStoreError`, `ConsensusError`). Consensus has stopped
    * permanently, and the daemon must exit.
@@ -40,19 +40,19 @@ export const CONSENSUS_DEFAULTS = {
   windowAppends: 16,
   maxUncommittedBytes: 16 * 1024 * 1024,
   maxEntryBytes: 1024 * 1024,
-  imageEntries: 10_000,
-  imageBytes: 32 * 1024 * 1024,
-  keptEntries: 2_000,
+  snapshotEntries: 10_000,
+  snapshotBytes: 32 * 1024 * 1024,
+  trailingEntries: 2_000,
 } as const;
 
 /** A follower that lost its connection to the leader campaigns within this share of the election timeout. */
-const HURRY_SHARE = 0.25;
+const FAST_ELECTION_SHARE = 0.25;
 
 export interface TickPlan {
   readonly tickMs: number;
   readonly maxEntryBytes: number;
   readonly core: CoreOptions;
-  readonly images: ImageOptions;
+  readonly snapshots: SnapshotOptions;
 }
 
 export function planTicks(options: ConsensusOptions): TickPlan {
@@ -62,12 +62,12 @@ export function planTicks(options: ConsensusOptions): TickPlan {
   return {
     tickMs,
     maxEntryBytes: given.maxEntryBytes,
-    images: given,
+    snapshots: given,
     core: {
       id: options.id,
       heartbeatTicks: Math.max(1, Math.round(given.heartbeatMs / tickMs)),
       electionTicks,
-      hurryTicks: Math.max(1, Math.round(electionTicks * HURRY_SHARE)),
+      fastElectionTicks: Math.max(1, Math.round(electionTicks * FAST_ELECTION_SHARE)),
       maxAppendBytes: given.maxAppendBytes,
       windowAppends: given.windowAppends,
       maxUncommittedBytes: given.maxUncommittedBytes,

@@ -4,7 +4,7 @@
  *   probe      the match point is unknown, so only one append is in flight at a time
  *   replicate  the match point is known, so appends are pipelined up to the window
  */
-const PATIENCE_TICKS = 1;
+const RESPONSE_WAIT_TICKS = 1;
 
 export class Progress {
   /** The logs agree durably up to here. */
@@ -13,11 +13,11 @@ export class Progress {
   next: number;
   state: 'probe' | 'replicate' = 'probe';
   /** The highest commit index sent to it in an append. */
-  toldCommit = 0;
+  sentCommit = 0;
   /** The tick of its last response or, before the first, the tick at which tracking began. */
   heardAt: number;
   /** Whether it has ever responded to this leader. */
-  hasAnswered = false;
+  hasResponded = false;
   /** The latest ReadIndex round (`reads.ts`) that it responded to. */
   answeredRound = 0;
   /** Whether it has yet to respond to the latest heartbeat. */
@@ -38,7 +38,7 @@ export class Progress {
 
   heard(now: number): void {
     this.heardAt = now;
-    this.hasAnswered = true;
+    this.hasResponded = true;
   }
 
   get paused(): boolean {
@@ -46,8 +46,8 @@ export class Progress {
   }
 
   /** Whether a response to an append is imminent, so that new entries can wait and be batched into the next one. */
-  isAboutToAnswer(now: number): boolean {
-    return this.#inFlight.length > 0 && now - this.#sentAt <= PATIENCE_TICKS;
+  isResponseImminent(now: number): boolean {
+    return this.#inFlight.length > 0 && now - this.#sentAt <= RESPONSE_WAIT_TICKS;
   }
 
   /** Records that an append with `count` entries, ending at `lastIndex`, was sent. */
@@ -63,7 +63,7 @@ export class Progress {
 
   /** @returns whether the match index advanced */
   accepted(index: number): boolean {
-    const news = index > this.match;
+    const hasAdvanced = index > this.match;
     this.match = Math.max(this.match, index);
     this.next = Math.max(this.next, index + 1);
     this.#inFlight = this.#inFlight.filter((last) => last > index);
@@ -73,7 +73,7 @@ export class Progress {
       this.#probing = false;
       this.#inFlight = [];
     }
-    return news;
+    return hasAdvanced;
   }
 
   /**
@@ -101,7 +101,7 @@ export class Progress {
   }
 
   /** Pauses appends to a follower that needs a snapshot, until its next heartbeat response. */
-  waits(): void {
+  pauseForSnapshot(): void {
     this.state = 'probe';
     this.#probing = true;
     this.#inFlight = [];

@@ -36,7 +36,7 @@ interface QueuedCommand<Result> {
 }
 
 /** Tracks commands from proposal to outcome: first queued for a batch, then appended and awaiting commit. */
-export class CommandDesk<Result> {
+export class PendingCommands<Result> {
   readonly #appended = new ProposalLedger<Result>();
   #queue: QueuedCommand<Result>[] = [];
 

@@ -8,7 +8,7 @@ import { trackMembers } from './roles.ts';
 import type { ConfigurationChange, Entry } from './types.ts';
 
 function refuse(s: CoreState, refusal: Refusal): void {
-  s.answerProposal({ accepted: 0, firstIndex: 0, term: s.term, refusal });
+  s.recordProposal({ accepted: 0, firstIndex: 0, term: s.term, refusal });
 }
 
 const notLeader = (s: CoreState): Refusal => ({ code: 'NOT_LEADER', leader: s.leader });
@@ -37,7 +37,7 @@ export function propose(s: CoreState, commands: readonly Uint8Array[]): void {
   broadcastAppends(s, false);
   const accepted = entries.length;
   const refusal: Refusal | null = accepted < commands.length ? { code: 'BUSY' } : null;
-  s.answerProposal({ accepted, firstIndex, term: s.term, refusal });
+  s.recordProposal({ accepted, firstIndex, term: s.term, refusal });
 }
 
 /**
@@ -64,7 +64,7 @@ export function proposeChange(s: CoreState, change: ConfigurationChange): void {
   s.append([{ kind: 'configuration', term: s.term, index, configuration: next.value }]);
   trackMembers(s);
   broadcastAppends(s, false);
-  s.answerProposal({ accepted: 1, firstIndex: index, term: s.term, refusal: null });
+  s.recordProposal({ accepted: 1, firstIndex: index, term: s.term, refusal: null });
   // With fewer voters, pending entries may already have a majority.
   advanceCommit(s);
 }

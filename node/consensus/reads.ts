@@ -15,11 +15,11 @@ const ROUNDS = 2 ** 52;
 /** Starts a new round. Any response to it must have been sent after this call. */
 export function beginRound(s: CoreState): void {
   s.round++;
-  askRound(s);
+  probeRound(s);
 }
 
 /** Probes the voters that have not responded. Repeated with each heartbeat until confirmed, in case of loss. */
-export function askRound(s: CoreState): void {
+export function probeRound(s: CoreState): void {
   countRound(s);
   if (s.confirmedRound === s.round) return;
   for (const [id, { answeredRound }] of s.progress) {
@@ -36,7 +36,7 @@ export function askRound(s: CoreState): void {
 }
 
 /** @returns whether the rejected append was a ReadIndex probe */
-export function onRoundAnswered(s: CoreState, from: NodeId, previousIndex: number): boolean {
+export function onRoundResponse(s: CoreState, from: NodeId, previousIndex: number): boolean {
   const progress = s.progress.get(from);
   if (previousIndex <= ROUNDS || progress === undefined) return false;
   progress.heard(s.now);

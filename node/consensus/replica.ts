@@ -13,10 +13,10 @@ import {
   type Persist,
   type Proposed,
 } from './messages.ts';
-import type { Refused } from './objections.ts';
+import type { DroppedMessage } from './protocol-violations.ts';
 import type { Entry, NodeId } from './types.ts';
 
-export interface ReplicaWorld {
+export interface ReplicaPorts {
   /** Begins one atomic, synced write; `written` is called when it is on disk. Never called while one is in flight. */
   write(persist: Persist): void;
   send(to: NodeId, message: Message): void;
@@ -24,21 +24,21 @@ export interface ReplicaWorld {
   /** Reports that this node needs a snapshot. May be called repeatedly. */
   behind(behind: Behind): void;
   /** Reports that the stepped message was dropped as a protocol violation. */
-  refused(refused: Refused): void;
+  refused(refused: DroppedMessage): void;
 }
 
 export class Replica {
   readonly #core: RaftCore;
-  readonly #world: ReplicaWorld;
+  readonly #ports: ReplicaPorts;
   #inFlight: Persist | null = null;
   /** The next write, merged from the effects that arrived while one was in flight. */
   #waiting: Persist | null = null;
   /** Messages that wait for the disk, by ascending `after`. */
   #held: Outgoing[] = [];
 
-  constructor(core: RaftCore, world: ReplicaWorld) {
+  constructor(core: RaftCore, ports: ReplicaPorts) {
     this.#core = core;
-    this.#world = world;
+    this.#ports = ports;
   }
 
   get writing(): boolean {
@@ -47,12 +47,12 @@ export class Replica {
 
   /** Applies the entries that are already known to be committed. Call once, before any input. */
   begin(): void {
-    this.#carryOut(this.#core.begin());
+    this.#execute(this.#core.begin());
   }
 
   step(input: Input): Proposed | null {
     const effects = this.#core.step(input);
-    this.#carryOut(effects);
+    this.#execute(effects);
     return effects.proposed;
   }
 
@@ -64,21 +64,21 @@ export class Replica {
     while (this.#held[0] !== undefined && this.#held[0].after <= done.sequence) {
       const { to, message } = this.#held[0];
       this.#held.shift();
-      this.#world.send(to, message);
+      this.#ports.send(to, message);
     }
     this.step({ type: 'persisted', sequence: done.sequence });
     this.#startWrite();
   }
 
-  #carryOut({ persist, messages, committed, refused, behind }: Effects): void {
-    if (refused !== null) this.#world.refused(refused);
+  #execute({ persist, messages, committed, refused, behind }: Effects): void {
+    if (refused !== null) this.#ports.refused(refused);
     if (persist !== null) this.#waiting = mergePersists(this.#waiting, persist);
     for (const outgoing of messages) {
-      if (outgoing.after === 0) this.#world.send(outgoing.to, outgoing.message);
+      if (outgoing.after === 0) this.#ports.send(outgoing.to, outgoing.message);
       else this.#held.push(outgoing);
     }
-    for (const entry of committed) this.#world.apply(entry);
-    if (behind !== null) this.#world.behind(behind);
+    for (const entry of committed) this.#ports.apply(entry);
+    if (behind !== null) this.#ports.behind(behind);
     this.#startWrite();
   }
 
@@ -86,6 +86,6 @@ export class Replica {
     if (this.#inFlight !== null || this.#waiting === null) return;
     this.#inFlight = this.#waiting;
     this.#waiting = null;
-    this.#world.write(this.#inFlight);
+    this.#ports.write(this.#inFlight);
   }
 }

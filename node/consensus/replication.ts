@@ -15,7 +15,7 @@ export function sendAppends(s: CoreState, to: NodeId, evenEmpty: boolean): void 
   if (progress === undefined) return;
   let send = evenEmpty;
   while (!progress.paused && (send || progress.next <= s.log.lastIndex)) {
-    if (progress.isAboutToAnswer(s.now) && !s.log.fills(progress.next, s.options.maxAppendBytes)) return;
+    if (progress.isResponseImminent(s.now) && !s.log.fills(progress.next, s.options.maxAppendBytes)) return;
     sendOneAppend(s, to, progress);
     send = false;
     if (progress.state === 'probe') return;
@@ -26,7 +26,7 @@ function sendOneAppend(s: CoreState, to: NodeId, progress: Progress): void {
   const previousIndex = progress.next - 1;
   if (previousIndex < s.log.baseIndex) {
     s.send(to, { type: 'install', index: s.log.baseIndex });
-    progress.waits();
+    progress.pauseForSnapshot();
     return;
   }
   const entries = s.log.batch(progress.next, s.options.maxAppendBytes);
@@ -38,7 +38,7 @@ function sendOneAppend(s: CoreState, to: NodeId, progress: Progress): void {
     entries,
   });
   progress.sent(previousIndex + entries.length, entries.length, s.now);
-  progress.toldCommit = s.commitIndex;
+  progress.sentCommit = s.commitIndex;
 }
 
 /**
@@ -86,17 +86,17 @@ export function onAppendAccepted(s: CoreState, from: NodeId, message: MessageOf<
   if (s.role !== 'leader' || progress === undefined) return;
   // A follower can't hold more of this leader's log than there is.
   if (message.matchIndex > s.log.lastIndex) {
-    s.object(from, 'acknowledges-too-much');
+    s.recordViolation(from, 'acknowledges-too-much');
     return;
   }
   progress.heard(s.now);
   const wasProbing = progress.state === 'probe';
-  const news = progress.accepted(message.matchIndex);
-  if (news) advanceCommit(s);
+  const hasAdvanced = progress.accepted(message.matchIndex);
+  if (hasAdvanced) advanceCommit(s);
   // Send a newer commit index now, instead of waiting for the next heartbeat.
-  const uninformed = progress.toldCommit < s.commitIndex;
+  const lacksCommit = progress.sentCommit < s.commitIndex;
   if (s.role !== 'leader' || mayWait(s, from, progress)) return;
-  if (news || wasProbing || uninformed) sendAppends(s, from, uninformed);
+  if (hasAdvanced || wasProbing || lacksCommit) sendAppends(s, from, lacksCommit);
 }
 
 export function onAppendRejected(s: CoreState, from: NodeId, message: MessageOf<'append-rejected'>): void {
@@ -107,7 +107,7 @@ export function onAppendRejected(s: CoreState, from: NodeId, message: MessageOf<
   const agreed = s.log.lastNotAbove(message.hintIndex, message.hintTerm);
   const verdict = progress.rejected(message.previousIndex, agreed.index);
   if (verdict === 'retry') sendAppends(s, from, true);
-  else if (verdict === 'broken') s.object(from, 'lost-entries');
+  else if (verdict === 'broken') s.recordViolation(from, 'lost-entries');
 }
 
 export function onHeartbeatResponse(s: CoreState, from: NodeId): void {

@@ -6,13 +6,13 @@ import type { NodeId } from './types.ts';
 
 /** Raft, section 5.2: randomised timeouts, so that split votes are rare and resolved quickly. */
 export function resetElectionTimer(s: CoreState): void {
-  const { electionTicks, hurryTicks } = s.options;
+  const { electionTicks, fastElectionTicks } = s.options;
   s.elapsed = 0;
-  if (s.hurry === null) {
-    s.timeout = electionTicks + Math.floor(s.dice.next() * electionTicks);
+  if (s.fastElections === null) {
+    s.timeout = electionTicks + Math.floor(s.random.next() * electionTicks);
   } else {
-    const base = Math.min(electionTicks, hurryTicks * 2 ** (s.hurry - 1));
-    s.timeout = base + Math.floor(s.dice.next() * base);
+    const base = Math.min(electionTicks, fastElectionTicks * 2 ** (s.fastElections - 1));
+    s.timeout = base + Math.floor(s.random.next() * base);
   }
 }
 
@@ -34,8 +34,8 @@ export function becomeFollower(s: CoreState, term: number, leader: NodeId | null
 }
 
 /** Handles a message from this term's leader, as admitted by `admission.ts`, and resets the election timer. */
-export function hearLeader(s: CoreState, leader: NodeId): void {
-  s.hurry = null;
+export function onLeaderMessage(s: CoreState, leader: NodeId): void {
+  s.fastElections = null;
   s.timeouts = 0;
   becomeFollower(s, s.term, leader);
 }
@@ -43,7 +43,7 @@ export function hearLeader(s: CoreState, leader: NodeId): void {
 export function becomeLeader(s: CoreState): void {
   s.role = 'leader';
   s.leader = s.id;
-  s.hurry = null;
+  s.fastElections = null;
   s.timeouts = 0;
   s.votes = new Map();
   s.ownVoteAfter = null;

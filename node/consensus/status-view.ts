@@ -21,7 +21,7 @@ export const sameHead = (a: StatusHead, b: StatusHead): boolean =>
   a.vouched === b.vouched;
 
 /** The status of a stopped or failed node: a follower without a leader, whatever its role was. */
-export const withdrawn = (status: ConsensusStatus): ConsensusStatus => ({
+export const inactiveStatus = (status: ConsensusStatus): ConsensusStatus => ({
   ...status,
   role: 'follower',
   leader: null,

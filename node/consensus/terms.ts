@@ -12,11 +12,12 @@ import { ConsensusError } from './errors.ts';
 import type { StoredLog } from './log-store.ts';
 
 /** About a trillion terms are always allowed, because the clock may never have been set. */
-const PLENTY = 2 ** 40;
+const ALWAYS_PLAUSIBLE_TERM = 2 ** 40;
 /** The bound cannot have admitted a term above this with any realistic clock. */
-const ABSURD = 2 ** 50;
+const IMPLAUSIBLE_TERM = 2 ** 50;
 
-export const isPlausibleTerm = (term: number, nowMs: number): boolean => term <= Math.max(nowMs, PLENTY);
+export const isPlausibleTerm = (term: number, nowMs: number): boolean =>
+  term <= Math.max(nowMs, ALWAYS_PLAUSIBLE_TERM);
 
 /**
  * Older builds accepted any term. Every peer would reject a node that has stored an absurd one, so it reverts to a
@@ -27,12 +28,12 @@ export const isPlausibleTerm = (term: number, nowMs: number): boolean => term <=
  */
 export function withPlausibleTerm(stored: StoredLog): StoredLog {
   const { hardState, entries } = stored;
-  if (hardState.term <= ABSURD) return stored;
-  if ((entries.at(-1)?.term ?? 0) > PLENTY) {
+  if (hardState.term <= IMPLAUSIBLE_TERM) return stored;
+  if ((entries.at(-1)?.term ?? 0) > ALWAYS_PLAUSIBLE_TERM) {
     throw new ConsensusError(
       'CORRUPT',
       'the log has entries with an implausibly high term; remove the data directory and rejoin the cluster',
     );
   }
-  return { ...stored, hardState: { ...hardState, term: PLENTY, votedFor: null } };
+  return { ...stored, hardState: { ...hardState, term: ALWAYS_PLAUSIBLE_TERM, votedFor: null } };
 }

@@ -19,16 +19,16 @@ export interface Transfer {
   /** Tick at which it began. */
   readonly since: number;
   /** Whether `to` was told to campaign. */
-  readonly told: boolean;
+  readonly sentTimeoutNow: boolean;
 }
 
 export function beginTransfer(s: CoreState, to: NodeId): void {
-  const refusal = whyNot(s, to);
-  if (refusal === null) s.transfer = { to, since: s.now, told: false };
-  s.answerProposal({ accepted: refusal === null ? 1 : 0, firstIndex: 0, term: s.term, refusal });
+  const refusal = transferRefusal(s, to);
+  if (refusal === null) s.transfer = { to, since: s.now, sentTimeoutNow: false };
+  s.recordProposal({ accepted: refusal === null ? 1 : 0, firstIndex: 0, term: s.term, refusal });
 }
 
-function whyNot(s: CoreState, to: NodeId): Refusal | null {
+function transferRefusal(s: CoreState, to: NodeId): Refusal | null {
   if (s.role !== 'leader') return { code: 'NOT_LEADER', leader: s.leader };
   if (s.transfer !== null) return { code: 'BUSY' };
   if (to === s.id) return { code: 'INVALID_CHANGE', reason: `${to} is already the leader` };
@@ -36,17 +36,17 @@ function whyNot(s: CoreState, to: NodeId): Refusal | null {
 }
 
 /** Advances the transfer, or abandons it after an election timeout. Call after each input. */
-export function pursueTransfer(s: CoreState): void {
+export function advanceTransfer(s: CoreState): void {
   if (s.transfer === null) return;
-  const { to, since, told } = s.transfer;
+  const { to, since, sentTimeoutNow } = s.transfer;
   if (s.now - since >= s.options.electionTicks) {
     s.transfer = null;
     return;
   }
   // Also wait until everything is committed, so that no proposal is left with an unknown outcome.
   const { lastIndex } = s.log;
-  if (told || s.commitIndex < lastIndex || (s.progress.get(to)?.match ?? 0) < lastIndex) return;
-  s.transfer = { to, since, told: true };
+  if (sentTimeoutNow || s.commitIndex < lastIndex || (s.progress.get(to)?.match ?? 0) < lastIndex) return;
+  s.transfer = { to, since, sentTimeoutNow: true };
   s.send(to, { type: 'timeout-now' });
 }
 

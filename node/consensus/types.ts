@@ -12,8 +12,8 @@
 
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { Cancel } from '../lib/ports.ts';
-import type { ImagePart } from './images.ts';
-import type { PeerObjection } from './objections.ts';
+import type { PeerViolation } from './protocol-violations.ts';
+import type { SnapshotChunk } from './snapshotter.ts';
 
 /** A libp2p peer id in its text form. */
 export type NodeId = string;
@@ -153,11 +153,11 @@ export interface Consensus<Result> extends AsyncDisposable {
   transfer(to?: NodeId): Promise<Outcome<Handover, TransferFailure>>;
   status(): ConsensusStatus;
   /** Protocol violations by other members since startup. */
-  objections(): readonly PeerObjection[];
+  violations(): readonly PeerViolation[];
   /** Called after role, term, leader, readiness or configuration changed. */
   onChange(listener: (status: ConsensusStatus) => void): Cancel;
   /** Serves a snapshot chunk to a member that needs compacted entries; null if the chunk does not exist. */
-  imagePart(index: number | null, number: number): Promise<ImagePart | null>;
+  snapshotChunk(index: number | null, number: number): Promise<SnapshotChunk | null>;
   /** Makes this node a cluster of one: writes the first configuration. Only on an empty log. */
   bootstrap(): Promise<void>;
   /** Names the nodes that admitted this one. It trusts them to name the voters until its log shows it as a member. */

@@ -6,7 +6,7 @@ import type { NodeConfig } from '../config/config.ts';
 import { ConsensusDriver } from '../consensus/driver.ts';
 import type { Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
-import { Door } from '../membership/door.ts';
+import { JoinAuthenticator } from '../membership/join-authenticator.ts';
 import { LevelGuard } from '../membership/level-guard.ts';
 import { NodeStatusCache } from '../membership/node-status-cache.ts';
 import { openMesh } from '../mesh/libp2p-mesh.ts';
@@ -20,7 +20,7 @@ import { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { OtlpTracing } from '../tracing/otlp-tracing.ts';
 import type { Context } from './context.ts';
-import { fetchPart } from './rpc-router.ts';
+import { fetchChunk } from './rpc-router.ts';
 import type { StorageParts } from './storage.ts';
 
 export type ClusterParts = Awaited<ReturnType<typeof openCluster>>;
@@ -34,17 +34,17 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   stateStore.onApplied((command, { ok }) => {
     if (ok && command.type === 'member-remove') statusCache.forget(command.id);
   });
-  stateStore.onReplaced(() => statusCache.keepOnly((id) => stateStore.member(id) !== undefined));
+  stateStore.onReplaced(() => statusCache.retainOnly((id) => stateStore.member(id) !== undefined));
   const levels = new LevelGuard({ stateStore, statusCache, store, onFatal });
   const watch = new RunWatch({ stateStore, clock });
   const events = new EventLog({}, { stateStore });
 
   const digests = new DigestCache({ status: () => consensus.status(), clock });
-  const heard = (): ClusterDigest | null => digests.newest;
-  const check = new StateCheck({}, { stateStore, heard });
+  const lastDigest = (): ClusterDigest | null => digests.newest;
+  const check = new StateCheck({}, { stateStore, lastDigest });
   startServices(check);
   const caughtUp = (): boolean => isMaster() || digests.isCaughtUp();
-  const door = new Door({ token }, { stateStore, caughtUp, clock });
+  const door = new JoinAuthenticator({ token }, { stateStore, caughtUp, clock });
   const mesh = stack.use(
     await openMesh(
       {
@@ -77,8 +77,8 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
       id: mesh.id,
       heartbeatMs: config.heartbeatMs,
       electionTimeoutMs: config.electionTimeoutMs,
-      imageEntries: config.compactAfter,
-      keptEntries: Math.floor(config.compactAfter / 5),
+      snapshotEntries: config.compactAfter,
+      trailingEntries: Math.floor(config.compactAfter / 5),
       onFatal,
     },
     {
@@ -87,7 +87,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
       machine: stateStore,
       logger: log('consensus'),
       link,
-      fetchPart: (...part) => fetchPart(mesh, ...part),
+      fetchChunk: (...part) => fetchChunk(mesh, ...part),
     },
   );
   const common = { consensus, stateStore, statusCache, mesh, clock };
@@ -104,7 +104,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
     watch,
     events,
     digests,
-    heard,
+    lastDigest,
     caughtUp,
     check,
     traces,

@@ -131,8 +131,8 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());
   await stack.use(parts.consensus).start();
-  startServices(parts.seat, parts.keeper, parts.keyKeeper, parts.modelKeeper);
-  startServices(parts.heldToken, parts.gossiper, parts.seeker, parts.invocations);
+  startServices(parts.masterLifecycle, parts.keeper, parts.keySync, parts.modelSync);
+  startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations);
   await joinCluster(context, parts);
   await stack.use(parts.rest).start();
   // Runs early in the shutdown, so that no component waits for a log write on a full disk.

@@ -48,7 +48,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     logger: log('master'),
   };
   const createMaster = (): Master => new Master(config, masterParts);
-  const seat = new MasterLifecycle({
+  const masterLifecycle = new MasterLifecycle({
     consensus,
     watch,
     onChange,
@@ -56,13 +56,18 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     clock,
     logger: log('master'),
   });
-  const master = (): Master | null => seat.master;
-  const handOver = (): boolean => master()?.leaderTransfer.begin(null).ok === true;
-  const loop = new EventLoopMonitor(config, { readLag: watchLag(), handOver, clock, logger: log('service') });
+  const master = (): Master | null => masterLifecycle.master;
+  const transferLeadership = (): boolean => master()?.leaderTransfer.begin(null).ok === true;
+  const loop = new EventLoopMonitor(config, {
+    readLag: watchLag(),
+    transferLeadership,
+    clock,
+    logger: log('service'),
+  });
 
   health.add(() => loop.trouble);
-  health.add(() => seat.master?.archiver.trouble);
-  health.add(() => seat.master?.scheduler.trouble);
-  health.add(() => seat.master?.triggers.healthWarning);
-  return { seat, master, loop };
+  health.add(() => masterLifecycle.master?.archiver.trouble);
+  health.add(() => masterLifecycle.master?.scheduler.trouble);
+  health.add(() => masterLifecycle.master?.triggers.healthWarning);
+  return { masterLifecycle, master, loop };
 }

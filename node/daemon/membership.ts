@@ -1,10 +1,10 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
 import { Discovery } from '../membership/discovery.ts';
-import { HeldToken } from '../membership/held-token.ts';
+import { JoinTokenWatch } from '../membership/join-token-watch.ts';
 import { Membership } from '../membership/membership.ts';
-import { placesOf, Reach } from '../membership/reach.ts';
-import { Seeker } from '../membership/seeker.ts';
+import { PeerRediscovery } from '../membership/peer-rediscovery.ts';
+import { locationsOf, ReachabilityCheck } from '../membership/reachability.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import { StartError } from './preflight.ts';
@@ -21,17 +21,17 @@ export async function openMembership(
   const { config, clock, ports, log, health } = context;
   const { store, apiToken } = parts;
   const { common, stateStore, mesh } = parts;
-  const { keyKeeper } = parts;
+  const { keySync } = parts;
   const { worker } = parts;
 
-  const heldToken = new HeldToken(
+  const heldToken = new JoinTokenWatch(
     { ownFile: join(config.dataDir, 'join-token'), givenFile: config.tokenFile },
     { stateStore, clock, logger: log('membership') },
   );
   // Kills this node's runs without reporting them. The master requeues them on other nodes.
   const onRemoved = (): void => {
     worker.abandonAll();
-    keyKeeper.forget();
+    keySync.forget();
   };
   const discovery = new Discovery(
     { targets: config.join },
@@ -41,14 +41,14 @@ export async function openMembership(
     { name: config.name, join: config.join, apiToken },
     { ...common, ...ports, store, discovery, onRemoved, logger: log('membership') },
   );
-  const seeker = new Seeker({ ...common, discovery, logger: log('membership') });
-  const reach = new Reach({ joined: await placesOf(config.join) }, { mesh, stateStore });
+  const rediscovery = new PeerRediscovery({ ...common, discovery, logger: log('membership') });
+  const reach = new ReachabilityCheck({ joined: await locationsOf(config.join) }, { mesh, stateStore });
   const clusterId = (): string | null => membership.clusterId;
   const knownPeers = membership.knownPeers.bind(membership);
 
   health.add(() => heldToken.trouble);
   health.add(() => reach.trouble);
-  return { membership, heldToken, seeker, reach, clusterId, knownPeers };
+  return { membership, heldToken, rediscovery, reach, clusterId, knownPeers };
 }
 
 export async function joinCluster(context: Context, parts: MembershipParts): Promise<void> {

@@ -34,9 +34,9 @@ export function createPeerServices(
 ) {
   const { config, options, clock, log, health, onFatal, changed } = context;
   const { reserve, launcher, functions } = parts;
-  const { common, stateStore, statusCache, mesh, heard, check } = parts;
-  const { host, keeper, modelKeeper, keyKeeper, maxBytes } = parts;
-  const { seat, master } = parts;
+  const { common, stateStore, statusCache, mesh, lastDigest, check } = parts;
+  const { host, keeper, modelSync, keySync, maxBytes } = parts;
+  const { masterLifecycle, master } = parts;
   const { worker, topology, profilers, interpreters, enforcement, shutdown } = parts;
   const { clusterId } = parts;
   const { rest } = parts;
@@ -54,14 +54,14 @@ export function createPeerServices(
       functions,
       launcher,
       host,
-      modelKeeper,
-      seat,
+      modelSync,
+      masterLifecycle,
       check,
       readMachine,
       takesRuns,
-      troubles: () => health.warnings(),
+      healthWarnings: () => health.warnings(),
       enforcement,
-      heard,
+      lastDigest,
       rest,
     },
   );
@@ -79,7 +79,7 @@ export function createPeerServices(
   };
   const control = new RpcRouter({
     ...common,
-    ...{ master, worker, keys: keyKeeper, log: options.logger, meetTwin },
+    ...{ master, worker, keys: keySync, log: options.logger, meetTwin },
     invocations: parts.invocations,
   });
   const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
@@ -109,7 +109,7 @@ export async function startMesh(
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
     onCapacity: (notice) => statusCache.hear(levels.screen(notice)),
-    onDigest: (digest) => digests.hear(digest),
+    onDigest: (digest) => digests.receive(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),
     // A reconnection needs no action, because the next heartbeat finds the entries that the member lacks.

@@ -4,7 +4,7 @@ import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../consensus/codec.ts';
-import type { ImagePart } from '../consensus/images.ts';
+import type { SnapshotChunk } from '../consensus/snapshotter.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Invocations } from '../invoke/invocations.ts';
 import { pause } from '../lib/pause.ts';
@@ -21,7 +21,7 @@ import type { DaemonLog } from './log.ts';
 
 export interface RpcRouterDependencies {
   readonly master: () => Pick<Master, 'control'> | null;
-  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'imagePart'>;
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'snapshotChunk'>;
   readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
   readonly keys: Pick<KeySync, 'keep' | 'give'>;
@@ -117,7 +117,7 @@ export class RpcRouter {
   }
 
   async #image(index: number | null, number: number): Promise<ControlResponse> {
-    const part = await this.#deps.consensus.imagePart(index, number);
+    const part = await this.#deps.consensus.snapshotChunk(index, number);
     if (part === null)
       return { type: 'refused', code: 'NO_IMAGE', message: 'this node does not have that snapshot chunk' };
     const { at, chunks, bytes, chunk } = part;
@@ -164,12 +164,12 @@ function answerTo(outcome: Outcome<void, DispatchRefusal>): ControlResponse {
 }
 
 /** See `FetchPart`. */
-export async function fetchPart(
+export async function fetchChunk(
   mesh: Pick<Mesh, 'call'>,
   from: NodeId,
   index: number | null,
   chunk: number,
-): Promise<ImagePart | null> {
+): Promise<SnapshotChunk | null> {
   const answer = await mesh.call(from, { type: 'image', index, chunk });
   if (!answer.ok || answer.value.type !== 'image') return null;
   const at = decodeCheckpoint(answer.value.at);

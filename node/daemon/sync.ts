@@ -35,7 +35,7 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
     ensureBlob: (sha256) => keeper.ensure(sha256),
   });
   const host = stack.use(await NeuralModel.open());
-  const modelKeeper = new ModelSync({
+  const modelSync = new ModelSync({
     stateStore,
     keeper,
     shelf,
@@ -45,8 +45,8 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
     logger: log('model'),
   });
 
-  const keyKeeper = new KeySync({ ...common, keys, logger: log('master') });
+  const keySync = new KeySync({ ...common, keys, logger: log('master') });
 
-  health.add(() => keyKeeper.trouble);
-  return { host, history, keeper, modelKeeper, keyKeeper, maxBytes };
+  health.add(() => keySync.trouble);
+  return { host, history, keeper, modelSync, keySync, maxBytes };
 }

@@ -6,10 +6,10 @@ import { isValid } from '../../protocols/schema/check.ts';
 import { Inspection } from '../../protocols/schema/views.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { Clock } from '../lib/ports.ts';
-import { Discovery, plain } from '../membership/discovery.ts';
+import { configuredCandidate, Discovery } from '../membership/discovery.ts';
 import { loadToken } from '../membership/token.ts';
 import { loadCredential } from '../mesh/key-file.ts';
-import { inspectPeer } from '../mesh/strangers.ts';
+import { inspectPeer } from '../mesh/unauthenticated-requests.ts';
 import { formatHostPort, hostOf, portOf } from '../net/addresses.ts';
 import { SKEW_MS } from '../service/cluster-view.ts';
 import { SILENT } from './check-isolation.ts';
@@ -65,7 +65,7 @@ async function askOthers(
   if (credential === null) return [];
   const discovery = new Discovery({ targets: config.join }, { neighbours: () => [], logger: SILENT });
   const known = (own?.view.peers ?? []).flatMap(({ addresses }) =>
-    addresses.slice(0, 1).map((address) => plain(address)),
+    addresses.slice(0, 1).map((address) => configuredCandidate(address)),
   );
   const candidates = [...known, ...(await discovery.find())].slice(0, MOST_ASKED);
   const answers = await Promise.all(candidates.map(({ target }) => ask(target, credential, clock)));

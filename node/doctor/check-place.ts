@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
 import { judgeRoom } from '../disk/reserve.ts';
 import { mebibytes, readSpace } from '../disk/space.ts';
-import { hostsHere, placesOf, whyCutOff } from '../membership/reach.ts';
+import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import {
   DEFAULT_MESH_PORT,
   formatHostPort,
@@ -70,7 +70,7 @@ export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding>
 /** Checks that other machines could reach the node. */
 export async function checkReach({ listen, announce, join: targets }: NodeConfig): Promise<Finding> {
   const told = announce.length > 0 ? announce : listen;
-  const cutOff = whyCutOff(told, await placesOf(targets), hostsHere);
+  const cutOff = explainUnreachable(told, await locationsOf(targets), localHosts);
   if (cutOff !== null) return finding('reach', 'missing', cutOff);
   const outward = told.filter((address) => !isLoopback(hostOf(address)));
   if (outward.length > 0) return finding('reach', 'ok', `other machines can reach ${outward.join(', ')}`);

@@ -8,7 +8,7 @@ import { type ChoiceOptions, choosePartitions, emulator, partitionFiles } from '
 import { formatMask } from '../llc/masks.ts';
 import { GroupNames } from '../llc/partitions/group-names.ts';
 import { findLeftovers, isClean, type Leftovers } from '../llc/partitions/leftovers.ts';
-import { fileNote } from '../llc/partitions/root-group.ts';
+import { fileMaskStore } from '../llc/partitions/root-group.ts';
 import { detectResctrl } from '../llc/resctrl/detect.ts';
 import { RealResctrl } from '../llc/resctrl/real.ts';
 import { discoverTopology } from '../llc/topology.ts';
@@ -92,7 +92,7 @@ async function stoppedNode(
     async leftovers(): Promise<Leftovers> {
       await using fs =
         found === null ? emulator(options, dependencies)(topology) : new RealResctrl({ root: found.root });
-      return await findLeftovers(fs, new GroupNames(bearer.id), fileNote(options.noteFile));
+      return await findLeftovers(fs, new GroupNames(bearer.id), fileMaskStore(options.noteFile));
     },
     /** Cleans up as a starting node would. Returns the likely reason, for use if leftovers remain. */
     async sweep(): Promise<string> {

@@ -9,7 +9,7 @@ import { machineLike } from './emulator/machine.ts';
 import { fileMemory } from './emulator/memory.ts';
 import { listFamilies, ProcProcesses, residentMemory, threadsOf } from './emulator/processes.ts';
 import { PartitionManager } from './partitions/manager.ts';
-import { fileNote } from './partitions/root-group.ts';
+import { fileMaskStore } from './partitions/root-group.ts';
 import type { Partitions } from './partitions/types.ts';
 import { UnenforcedPartitions } from './partitions/unenforced.ts';
 import { detectResctrl } from './resctrl/detect.ts';
@@ -73,8 +73,8 @@ export async function choosePartitions(
   }
   const found = await (dependencies.detect ?? detectResctrl)();
   // A user with write access could use resctrl once it is mounted, so let the manager poll for it.
-  const mayCome = found.kind === 'not-mounted' && mode === 'auto' && (await isWritable(found.root));
-  if (mayCome && topology.source !== 'override') {
+  const mayBeMounted = found.kind === 'not-mounted' && mode === 'auto' && (await isWritable(found.root));
+  if (mayBeMounted && topology.source !== 'override') {
     dependencies.logger.warn({}, found.message);
     const fs = new RealResctrl({ root: found.root, searchPath: options.searchPath });
     return succeed({ partitions: manage(fs, topology, options, dependencies), kind: 'resctrl', topology });
@@ -138,7 +138,7 @@ function manage(
   { mode, noteFile, pool, runBandwidth }: ChoiceOptions,
   { nodeId, clock, logger, onChange }: ChoiceDependencies,
 ): PartitionManager {
-  const note = fileNote(noteFile);
+  const note = fileMaskStore(noteFile);
   return new PartitionManager(
     { pool, runBandwidth, emulated: mode === 'emulated' },
     { fs, clock, logger, nodeId, topology, threadsOf, listFamilies, note, onChange },

@@ -8,7 +8,7 @@ import { formatHostPort } from '../net/addresses.ts';
 import { type DnsName, LAN, parseDnsName } from '../net/join-targets.ts';
 
 /** Maximum DNS results per name. A subset of the members is enough to find a larger cluster. */
-const MOST_ANSWERS = 64;
+const MAX_DNS_RECORDS = 64;
 
 export interface Resolver {
   /** Resolves a name to IP addresses with the system resolver. Rejects if it has none. */
@@ -29,13 +29,17 @@ export interface Candidate {
   /** HOST:PORT or multiaddr. */
   readonly target: string;
   /** True if it came from DNS or LAN discovery, in which case it may be this node itself. */
-  readonly isFound: boolean;
+  readonly isDiscovered: boolean;
   /** True if it may belong to another cluster. */
-  readonly isStranger: boolean;
+  readonly mayBeForeign: boolean;
 }
 
 /** The candidate for a configured target or a known peer's address. */
-export const plain = (target: string): Candidate => ({ target, isFound: false, isStranger: false });
+export const configuredCandidate = (target: string): Candidate => ({
+  target,
+  isDiscovered: false,
+  mayBeForeign: false,
+});
 
 export interface DiscoveryDependencies {
   /** Multiaddrs of the nodes discovered on the LAN. */
@@ -62,18 +66,18 @@ export class Discovery {
 
   async #candidates(target: string): Promise<readonly Candidate[]> {
     if (target === LAN) {
-      const heard = this.#deps.neighbours();
-      return heard.map((address) => ({ target: address, isFound: true, isStranger: true }));
+      const discovered = this.#deps.neighbours();
+      return discovered.map((address) => ({ target: address, isDiscovered: true, mayBeForeign: true }));
     }
     const name = parseDnsName(target);
-    if (name === null) return [plain(target)];
+    if (name === null) return [configuredCandidate(target)];
     const answers = await this.#lookUp(name).catch((error: Error) => {
       this.#deps.logger.warn({ name: name.name, reason: error.message }, 'name not found');
       return [];
     });
     return answers
-      .slice(0, MOST_ANSWERS)
-      .map((end) => ({ target: formatHostPort(end), isFound: true, isStranger: false }));
+      .slice(0, MAX_DNS_RECORDS)
+      .map((end) => ({ target: formatHostPort(end), isDiscovered: true, mayBeForeign: false }));
   }
 
   async #lookUp({

@@ -19,15 +19,15 @@ import type { Mesh } from '../mesh/types.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { type ClusterIdentity, loadIdentity, saveIdentity } from './cluster-identity.ts';
-import { type Discovery, plain } from './discovery.ts';
-import { Joining, type MembershipFailure } from './joining.ts';
+import { configuredCandidate, type Discovery } from './discovery.ts';
+import { JoinLoop, type MembershipFailure } from './join-loop.ts';
 
 const ANNOUNCE_PERIOD_MS = 1_000;
 /**
  * An admitted node that is still missing from its own members table after this time retries, perhaps via another
  * member.
  */
-const UNHEARD_MS = 3_000;
+const REJOIN_AFTER_MS = 3_000;
 /**
  * Time that the cluster has to commit and replicate an invited or restarted node's row before the node requests to
  * join.
@@ -81,23 +81,23 @@ export class Membership {
   #removed = false;
   /** True once a removed node has stopped dialling and admitting peers. */
   #left = false;
-  #leave: Cancel | null = null;
+  #cancelLeave: Cancel | null = null;
   #stops: Cancel[] = [];
-  readonly #joining: Joining;
+  readonly #joinLoop: JoinLoop;
   #stopped = false;
   #announcing = false;
   /** The state last passed to the mesh, serialized for comparison. */
-  #followed = '';
+  #lastSynced = '';
 
   constructor(options: MembershipOptions, dependencies: MembershipDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#joining = new Joining({
+    this.#joinLoop = new JoinLoop({
       ...dependencies,
       self: () => this.self(),
       candidates: async () => [
         ...(await dependencies.discovery.find()),
-        ...(this.#identity?.peers ?? []).flatMap((peer) => peer.addresses).map(plain),
+        ...(this.#identity?.peers ?? []).flatMap((peer) => peer.addresses).map(configuredCandidate),
       ],
       isNeeded: () => this.#needsJoining(),
       onAdmitted: async (clusterId, peers, by) => {
@@ -105,7 +105,7 @@ export class Membership {
         this.#deps.consensus.introduce([by]);
         // If that member fails before the log arrives, join again so that another member becomes the trusted
         // introducer.
-        this.#joining.later(UNHEARD_MS);
+        this.#joinLoop.schedule(REJOIN_AFTER_MS);
       },
     });
     // Subscribe before the log is replayed, so that a removal in it is not missed.
@@ -115,14 +115,14 @@ export class Membership {
         if (command.type === 'member-remove' && command.id === dependencies.mesh.id) this.#onRemoved();
         const put = command.type === 'member-put' || command.type === 'member-admit';
         if (put && command.member.id === dependencies.mesh.id) this.#onPut();
-        this.#followTable();
+        this.#syncMesh();
         void this.#announce();
       }),
       dependencies.stateStore.onReplaced(() => {
         const { stateStore, mesh } = dependencies;
         if (stateStore.member(mesh.id) !== undefined) this.#onPut();
         else if (stateStore.tokens.removedAt(mesh.id) !== null) this.#onRemoved();
-        this.#followTable();
+        this.#syncMesh();
       }),
     );
   }
@@ -155,28 +155,28 @@ export class Membership {
     }
     if (this.#identity?.founder && this.#deps.consensus.status().lastIndex === 0)
       await this.#deps.consensus.bootstrap();
-    this.#followTable();
+    this.#syncMesh();
     this.#stops.push(
       this.#deps.clock.every(ANNOUNCE_PERIOD_MS, () => void this.#announce()),
       this.#deps.consensus.onChange(() => {
-        this.#followTable();
+        this.#syncMesh();
         void this.#announce();
       }),
     );
     void this.#announce();
     if (!this.#needsJoining()) return succeed(undefined);
-    if (!this.#identity) return this.#joining.once();
+    if (!this.#identity) return this.#joinLoop.once();
     // The cluster knows this node by its peer id. It needs a token only if the log turns out not to list it.
     const { introducer } = this.#identity;
     if (introducer !== null) this.#deps.consensus.introduce([introducer]);
-    this.#joining.later(KNOWN_GRACE_MS);
+    this.#joinLoop.schedule(KNOWN_GRACE_MS);
     return succeed(undefined);
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#joining.stop();
-    this.#leave?.();
+    this.#joinLoop.stop();
+    this.#cancelLeave?.();
     for (const stop of this.#stops.splice(0)) stop();
   }
 
@@ -260,7 +260,7 @@ export class Membership {
     await this.#deps.consensus.reset();
     await this.#adopt({ clusterId, peers: members, introducer: from });
     this.#deps.consensus.introduce([from]);
-    this.#joining.later(KNOWN_GRACE_MS);
+    this.#joinLoop.schedule(KNOWN_GRACE_MS);
     return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
   }
 
@@ -300,7 +300,7 @@ export class Membership {
     const identity = { founder: false, peers: [], removed: false, introducer: null, ...named };
     await saveIdentity(this.#deps.store, identity);
     this.#identity = identity;
-    this.#followTable();
+    this.#syncMesh();
   }
 
   #needsJoining(): boolean {
@@ -310,30 +310,30 @@ export class Membership {
 
   #onPut(): void {
     this.#removed = this.#left = false;
-    this.#leave?.();
-    this.#leave = null;
+    this.#cancelLeave?.();
+    this.#cancelLeave = null;
   }
 
   #onRemoved(): void {
     this.#removed = true;
     // During replay, a later entry may readmit this node. `start` acts on the final state.
     if (!this.#isLoaded) return;
-    this.#leave ??= this.#deps.clock.after(LEAVE_AFTER_MS, () => {
+    this.#cancelLeave ??= this.#deps.clock.after(LEAVE_AFTER_MS, () => {
       if (!this.#removed || this.#stopped) return;
       this.#left = true;
-      this.#followTable();
+      this.#syncMesh();
       this.#deps.logger.warn({}, 'left the cluster: no peers are dialled');
     });
     this.#deps.logger.error({}, REMOVED);
     this.#deps.onRemoved();
   }
 
-  #followTable(): void {
+  #syncMesh(): void {
     if (!this.#identity) return;
     const peers = this.knownPeers();
     const wanted = JSON.stringify([this.#identity.clusterId, peers, this.#removed, this.#left]);
-    if (wanted === this.#followed) return;
-    this.#followed = wanted;
+    if (wanted === this.#lastSynced) return;
+    this.#lastSynced = wanted;
     this.#deps.mesh.setCluster(this.#identity.clusterId, this.#left ? [] : peers);
     const identity = { ...this.#identity, peers, removed: this.#removed };
     this.#identity = identity;

@@ -15,27 +15,27 @@ const SILENCE_MS = 5_000;
 /** Maximum number of superseded starts remembered per node. */
 const MAX_PAST_STARTS = 16;
 
-export interface Heard {
+export interface ReceivedStatus {
   readonly notice: CapacityNotice;
   /** Arrival time, from `Clock.monotonicMs()`. */
-  readonly heardAtMs: number;
+  readonly receivedAtMs: number;
   /**
    * How far the sender's clock was ahead of this node's, minus the transit time. Null if the notice has no timestamp.
    */
   readonly aheadMs: number | null;
 }
 
-interface Known extends Heard {
+interface CacheEntry extends ReceivedStatus {
   /** Start times of the node's superseded starts, newest first. */
   readonly pastStarts: readonly number[];
   /** Whether an inconsistent notice has been logged since the node's current start. */
-  doubted: boolean;
+  hasLoggedConflict: boolean;
 }
 
 export class NodeStatusCache {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #heard = new Map<NodeId, Known>();
+  readonly #entries = new Map<NodeId, CacheEntry>();
   readonly #listeners = new Set<(notice: CapacityNotice) => void>();
 
   constructor(dependencies: { readonly clock: Clock; readonly logger: Logger }) {
@@ -45,51 +45,53 @@ export class NodeStatusCache {
 
   /** Stores a notice. Returns false if it is stale or inconsistent: gossip can be reordered or false. */
   hear(notice: CapacityNotice): boolean {
-    const known = this.#heard.get(notice.node);
-    if (known !== undefined && !this.#follows(known, notice)) return false;
-    const heardAtMs = this.#clock.monotonicMs();
+    const known = this.#entries.get(notice.node);
+    if (known !== undefined && !this.#supersedes(known, notice)) return false;
+    const receivedAtMs = this.#clock.monotonicMs();
     const isRestart = known !== undefined && known.notice.startedAtMs !== notice.startedAtMs;
     const pastStarts = isRestart
       ? [known.notice.startedAtMs, ...known.pastStarts].slice(0, MAX_PAST_STARTS)
       : (known?.pastStarts ?? []);
-    const doubted = known?.doubted === true && !isRestart;
+    const hasLoggedConflict = known?.hasLoggedConflict === true && !isRestart;
     const aheadMs = notice.atMs === undefined ? null : notice.atMs - this.#clock.nowMs();
-    this.#heard.set(notice.node, { notice, heardAtMs, aheadMs, pastStarts, doubted });
+    this.#entries.set(notice.node, { notice, receivedAtMs, aheadMs, pastStarts, hasLoggedConflict });
     for (const listener of this.#listeners) listener(notice);
     return true;
   }
 
   /** Discards the notice of a node that is no longer a member. */
   forget(node: NodeId): void {
-    this.#heard.delete(node);
+    this.#entries.delete(node);
   }
 
-  keepOnly(isMember: (node: NodeId) => boolean): void {
-    for (const node of this.#heard.keys()) if (!isMember(node)) this.forget(node);
+  retainOnly(isMember: (node: NodeId) => boolean): void {
+    for (const node of this.#entries.keys()) if (!isMember(node)) this.forget(node);
   }
 
-  onHeard(listener: (notice: CapacityNotice) => void): Cancel {
+  onReceived(listener: (notice: CapacityNotice) => void): Cancel {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  get(node: NodeId): Heard | undefined {
-    return this.#heard.get(node);
+  get(node: NodeId): ReceivedStatus | undefined {
+    return this.#entries.get(node);
   }
 
   /** Notices received within the last `withinMs` milliseconds. */
   fresh(withinMs: number): CapacityNotice[] {
     const since = this.#clock.monotonicMs() - withinMs;
-    return [...this.#heard.values()].filter((heard) => heard.heardAtMs >= since).map((heard) => heard.notice);
+    return [...this.#entries.values()]
+      .filter((received) => received.receivedAtMs >= since)
+      .map((received) => received.notice);
   }
 
-  #follows(known: Known, notice: CapacityNotice): boolean {
+  #supersedes(known: CacheEntry, notice: CapacityNotice): boolean {
     const { startedAtMs, sequence } = known.notice;
     if (notice.startedAtMs === startedAtMs) {
       if (notice.sequence <= sequence) return false;
       if (isDeepStrictEqual(machineOf(notice), machineOf(known.notice))) return true;
-      if (!known.doubted) {
-        known.doubted = true;
+      if (!known.hasLoggedConflict) {
+        known.hasLoggedConflict = true;
         const { node, name } = notice;
         this.#logger.warn({ node, name }, 'a node reports different hardware without a restart');
       }
@@ -97,7 +99,7 @@ export class NodeStatusCache {
     }
     if (known.pastStarts.includes(notice.startedAtMs)) return false;
     // After a silence, accept an earlier start time: the node's wall clock may have been set back before it restarted.
-    const isSilent = this.#clock.monotonicMs() - known.heardAtMs > SILENCE_MS;
+    const isSilent = this.#clock.monotonicMs() - known.receivedAtMs > SILENCE_MS;
     return notice.startedAtMs > startedAtMs || isSilent;
   }
 }

@@ -11,8 +11,8 @@ const LONGEST_MS = 20_000;
 /** In a small cluster, each member publishes at this interval even if nothing has changed. */
 export const HEARTBEAT_MS = 1_000;
 /** Number of consecutive notices that may be lost or late. */
-const MISSED = 3;
-const ON_THE_WAY_MS = 2_000;
+const MAX_MISSED_NOTICES = 3;
+const DELIVERY_ALLOWANCE_MS = 2_000;
 
 /** Minimum interval between a node's notices, although every run changes its capacity. */
 export const spacingMs = (members: number): number =>
@@ -20,4 +20,4 @@ export const spacingMs = (members: number): number =>
 
 /** Time without a notice after which a node counts as unresponsive. */
 export const silenceMs = (members: number): number =>
-  ON_THE_WAY_MS + MISSED * Math.max(HEARTBEAT_MS, spacingMs(members));
+  DELIVERY_ALLOWANCE_MS + MAX_MISSED_NOTICES * Math.max(HEARTBEAT_MS, spacingMs(members));

@@ -17,23 +17,23 @@ const GOSSIP_PREFIX = '/meshsub/';
  * Minimum age of both duplicate connections before one is closed. If the other end has not seen both yet, the peer
  * would briefly appear to be lost.
  */
-const CROSSED_MS = 5000;
+const DUPLICATE_MIN_AGE_MS = 5000;
 /**
  * Protocols that may be open on a duplicate connection when it is closed. They all move to the remaining connection.
  */
-const MOVABLE = [GOSSIP_PREFIX, LINK_PROTOCOL, '/ipfs/id/'];
+const MOVABLE_PROTOCOLS = [GOSSIP_PREFIX, LINK_PROTOCOL, '/ipfs/id/'];
 
 /**
  * These limits count checks, not milliseconds. After this process was suspended for a minute, a single check finds
  * every peer silent, although the peers' data is only waiting to be read.
  */
-const SILENT_LOOKS = 3;
-const MUTE_LOOKS = 4;
+const MAX_SILENT_CHECKS = 3;
+const MAX_GOSSIPLESS_CHECKS = 4;
 /** Gossip silence after which a member counts as mute. Nodes gossip every few seconds. */
 const GOSSIP_SILENT_MS = 60_000;
 
 /** The result of one check of a connected member. Checks run every WATCH_PERIOD_MS. */
-export interface Look {
+export interface CheckResult {
   /** Whether any data arrived from the member since the last check. */
   readonly heard: boolean;
   /** Whether an outbound and an inbound gossip stream are open. */
@@ -46,16 +46,16 @@ export interface Look {
 }
 
 /** Numbers of consecutive failed checks. */
-export interface Complaints {
+export interface FailedChecks {
   readonly silent: number;
   readonly mute: number;
 }
 
-export const NO_COMPLAINTS: Complaints = { silent: 0, mute: 0 };
+export const NO_FAILED_CHECKS: FailedChecks = { silent: 0, mute: 0 };
 
 class Watched {
-  complaints = NO_COMPLAINTS;
-  heardAtLastLookMs: number | null = null;
+  failedChecks = NO_FAILED_CHECKS;
+  heardAtLastCheckMs: number | null = null;
   gossipAtMs: number | null = null;
   ping: { readonly token: Buffer; readonly sentAtMs: number } | null = null;
   ponged = false;
@@ -82,7 +82,7 @@ export class ConnectionWatch {
   }
 
   start(): void {
-    this.#cancel = this.#deps.clock.every(WATCH_PERIOD_MS, () => this.look());
+    this.#cancel = this.#deps.clock.every(WATCH_PERIOD_MS, () => this.check());
   }
 
   stop(): void {
@@ -99,7 +99,7 @@ export class ConnectionWatch {
    * Records gossip authored by `id`, whichever peer relayed it. Gossip that arrives while `id` is disconnected is
    * ignored, because it says nothing about the next connection.
    */
-  gossiped(id: NodeId): void {
+  recordGossip(id: NodeId): void {
     if (this.#deps.table.connection(id) === null) return;
     this.#of(id).gossipAtMs = this.#deps.clock.monotonicMs();
   }
@@ -129,25 +129,25 @@ export class ConnectionWatch {
   }
 
   /** Checks every connected member once. */
-  look(): void {
+  check(): void {
     for (const peer of this.#deps.table.members()) {
-      if (peer.connections.length > 0) this.#lookAt(peer);
+      if (peer.connections.length > 0) this.#check(peer);
     }
   }
 
-  #lookAt(peer: Peer): void {
+  #check(peer: Peer): void {
     const { clock, isMuted, logger, table } = this.#deps;
     const muted = isMuted(peer.id);
     const watched = this.#of(peer.id);
     const now = clock.monotonicMs();
-    const { complaints, verdict } = review(watched.complaints, {
-      heard: peer.lastHeardAtMs !== watched.heardAtLastLookMs,
+    const { failedChecks, verdict } = evaluateConnection(watched.failedChecks, {
+      heard: peer.lastHeardAtMs !== watched.heardAtLastCheckMs,
       gossipOut: muted || hasGossip(peer, 'outbound'),
       gossipIn: muted || hasGossip(peer, 'inbound'),
       gossipSilentMs: muted || watched.gossipAtMs === null ? null : now - watched.gossipAtMs,
     });
-    watched.complaints = complaints;
-    watched.heardAtLastLookMs = peer.lastHeardAtMs;
+    watched.failedChecks = failedChecks;
+    watched.heardAtLastCheckMs = peer.lastHeardAtMs;
     if (verdict !== 'fine') {
       logger.warn({ peer: peer.id, verdict }, 'connection given up, dialling again');
       for (const { connection } of [...peer.connections])
@@ -156,21 +156,21 @@ export class ConnectionWatch {
     }
     this.ping(peer.id);
     const connection = table.connection(peer.id);
-    if (connection !== null && !hasGossip(peer, 'outbound')) this.#deps.registrar()?.revive(connection);
-    this.#closeCrossed(peer, now);
+    if (connection !== null && !hasGossip(peer, 'outbound')) this.#deps.registrar()?.reopenStream(connection);
+    this.#closeDuplicates(peer, now);
   }
 
   /** Closes duplicate connections. Only the end with the smaller id does so, so that the ends never close one each. */
-  #closeCrossed(peer: Peer, now: number): void {
+  #closeDuplicates(peer: Peer, now: number): void {
     const { logger, table } = this.#deps;
     if (peer.connections.length < 2) return;
     const owned = peer.connections.some(
       ({ connection }) => (connection.direction === 'outbound') === table.isPreferred(connection),
     );
-    if (!owned || peer.connections.some(({ openedAtMs }) => now - openedAtMs < CROSSED_MS)) return;
-    const kept = table.connection(peer.id);
+    if (!owned || peer.connections.some(({ openedAtMs }) => now - openedAtMs < DUPLICATE_MIN_AGE_MS)) return;
+    const preferred = table.connection(peer.id);
     for (const { connection } of [...peer.connections]) {
-      if (connection === kept || !isMovable(connection)) continue;
+      if (connection === preferred || !isMovable(connection)) continue;
       logger.debug({ peer: peer.id }, 'second connection closed');
       connection.close().catch((error: Error) => connection.abort(error));
     }
@@ -195,21 +195,23 @@ function hasGossip(peer: Peer, direction: 'inbound' | 'outbound'): boolean {
 }
 
 function isMovable(connection: Connection): boolean {
-  return connection.streams.every(({ protocol }) => MOVABLE.some((prefix) => protocol.startsWith(prefix)));
+  return connection.streams.every(({ protocol }) =>
+    MOVABLE_PROTOCOLS.some((prefix) => protocol.startsWith(prefix)),
+  );
 }
 
 /** Decides whether a connection that appears open must be aborted. Pure. */
-export function review(
-  before: Complaints,
-  look: Look,
-): { readonly complaints: Complaints; readonly verdict: 'fine' | 'dead' | 'mute' } {
-  const gossips = look.gossipOut && look.gossipIn;
-  const complaints = {
-    silent: look.heard ? 0 : before.silent + 1,
-    mute: gossips ? 0 : before.mute + 1,
+export function evaluateConnection(
+  before: FailedChecks,
+  check: CheckResult,
+): { readonly failedChecks: FailedChecks; readonly verdict: 'fine' | 'dead' | 'mute' } {
+  const hasGossipStreams = check.gossipOut && check.gossipIn;
+  const failedChecks = {
+    silent: check.heard ? 0 : before.silent + 1,
+    mute: hasGossipStreams ? 0 : before.mute + 1,
   };
-  if (complaints.silent >= SILENT_LOOKS) return { complaints, verdict: 'dead' };
-  const fellSilent = look.gossipSilentMs !== null && look.gossipSilentMs >= GOSSIP_SILENT_MS;
-  if (complaints.mute >= MUTE_LOOKS || fellSilent) return { complaints, verdict: 'mute' };
-  return { complaints, verdict: 'fine' };
+  if (failedChecks.silent >= MAX_SILENT_CHECKS) return { failedChecks, verdict: 'dead' };
+  const isGossipOverdue = check.gossipSilentMs !== null && check.gossipSilentMs >= GOSSIP_SILENT_MS;
+  if (failedChecks.mute >= MAX_GOSSIPLESS_CHECKS || isGossipOverdue) return { failedChecks, verdict: 'mute' };
+  return { failedChecks, verdict: 'fine' };
 }

@@ -9,18 +9,18 @@ import { STREAM_LIMITS } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
 
 /** How long an idle stream stays in the pool. Much shorter than the idle timeout of the other end. */
-const KEPT_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 /** Maximum idle streams per connection. Matches the number of dispatches that a master has in flight to one node. */
-const MAX_KEPT = 64;
+const MAX_IDLE_STREAMS = 64;
 
-interface Kept {
+interface IdleStream {
   readonly caller: ControlCaller;
   readonly cancel: Cancel;
 }
 
 export class ControlCalls {
   readonly #clock: Clock;
-  readonly #kept = new WeakMap<Connection, Kept[]>();
+  readonly #idle = new WeakMap<Connection, IdleStream[]>();
 
   constructor(dependencies: { readonly clock: Clock }) {
     this.#clock = dependencies.clock;
@@ -34,16 +34,16 @@ export class ControlCalls {
   ): Promise<ControlResponse> {
     const deadline = this.#clock.monotonicMs() + limitMs;
     for (;;) {
-      const kept = this.#take(connection);
-      const caller = kept ?? (await this.#open(connection, { limitMs, signal }));
+      const idle = this.#take(connection);
+      const caller = idle ?? (await this.#open(connection, { limitMs, signal }));
       const left = { timeoutMs: Math.max(0, deadline - this.#clock.monotonicMs()), signal };
       try {
         const response = await caller.call(request, left);
-        this.#keep(connection, caller);
+        this.#returnToPool(connection, caller);
         return response;
       } catch (cause) {
         const wasEnded = cause instanceof WireError && cause.code === 'TRUNCATED';
-        if (kept === null || !wasEnded) throw cause;
+        if (idle === null || !wasEnded) throw cause;
       }
     }
   }
@@ -58,26 +58,26 @@ export class ControlCalls {
   }
 
   #take(connection: Connection): ControlCaller | null {
-    const all = this.#kept.get(connection) ?? [];
-    for (let kept = all.pop(); kept !== undefined; kept = all.pop()) {
-      kept.cancel();
-      if (kept.caller.isOpen) return kept.caller;
-      void kept.caller.close();
+    const all = this.#idle.get(connection) ?? [];
+    for (let idle = all.pop(); idle !== undefined; idle = all.pop()) {
+      idle.cancel();
+      if (idle.caller.isOpen) return idle.caller;
+      void idle.caller.close();
     }
     return null;
   }
 
-  #keep(connection: Connection, caller: ControlCaller): void {
-    const all = this.#kept.get(connection) ?? [];
-    this.#kept.set(connection, all);
-    if (!caller.isOpen || all.length >= MAX_KEPT) return void caller.close();
-    const kept = {
+  #returnToPool(connection: Connection, caller: ControlCaller): void {
+    const all = this.#idle.get(connection) ?? [];
+    this.#idle.set(connection, all);
+    if (!caller.isOpen || all.length >= MAX_IDLE_STREAMS) return void caller.close();
+    const idle = {
       caller,
-      cancel: this.#clock.after(KEPT_MS, () => {
-        all.splice(all.indexOf(kept), 1);
+      cancel: this.#clock.after(IDLE_TIMEOUT_MS, () => {
+        all.splice(all.indexOf(idle), 1);
         void caller.close();
       }),
     };
-    all.push(kept);
+    all.push(idle);
   }
 }

@@ -25,8 +25,9 @@ export async function dialable(
   if (end === null) return [];
   if (!end.isName) return rules.permits(end.host) ? [address] : [];
   const [name, port, ...peer] = address.getComponents();
-  const isMeant = (host: string) => name?.name === 'dns' || host.includes(':') === (name?.name === 'dns6');
-  const permitted = (await resolve(end.host)).filter((host) => isMeant(host) && rules.permits(host));
+  const matchesFamily = (host: string) =>
+    name?.name === 'dns' || host.includes(':') === (name?.name === 'dns6');
+  const permitted = (await resolve(end.host)).filter((host) => matchesFamily(host) && rules.permits(host));
   const rest = [port, ...peer].map((part) => `/${part?.name}/${part?.value}`).join('');
   return permitted.map((host) => multiaddr(`/${host.includes(':') ? 'ip6' : 'ip4'}/${host}${rest}`));
 }

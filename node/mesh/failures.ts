@@ -33,21 +33,21 @@ export function asMeshFailure(cause: unknown): MeshFailure {
 /** Converts an error from dialling `target` into a join failure. */
 export function asDialFailure(target: string, cause: unknown): JoinFailure {
   const errors = flatten(cause);
-  const among = (...names: string[]) => errors.some(({ name }) => names.includes(name));
-  const because = (code: JoinFailure['code'], message: string): JoinFailure => ({ code, message });
+  const hasErrorNamed = (...names: string[]) => errors.some(({ name }) => names.includes(name));
+  const joinFailure = (code: JoinFailure['code'], message: string): JoinFailure => ({ code, message });
   if (errors.some(({ message }) => /dial self/i.test(message)))
-    return because('SELF', `${target} is this node itself; specify another node`);
-  if (among('UnexpectedPeerError', 'InvalidCryptoExchangeError'))
-    return because('PROTOCOL', `the node at ${target} has a different peer id`);
-  if (among('EncryptionFailedError', 'MuxerUnavailableError')) {
+    return joinFailure('SELF', `${target} is this node itself; specify another node`);
+  if (hasErrorNamed('UnexpectedPeerError', 'InvalidCryptoExchangeError'))
+    return joinFailure('PROTOCOL', `the node at ${target} has a different peer id`);
+  if (hasErrorNamed('EncryptionFailedError', 'MuxerUnavailableError')) {
     const advice = 'give the address of its mesh, not of its REST API';
-    return because('PROTOCOL', `the service at ${target} is not an fsched node; ${advice}`);
+    return joinFailure('PROTOCOL', `the service at ${target} is not an fsched node; ${advice}`);
   }
-  if (among('TimeoutError', 'AbortError'))
-    return because('TIMEOUT', `${target} did not respond in time; check the address and the firewall`);
+  if (hasErrorNamed('TimeoutError', 'AbortError'))
+    return joinFailure('TIMEOUT', `${target} did not respond in time; check the address and the firewall`);
   const reason = errors.at(-1)?.message ?? 'no reason given';
   const advice = 'check that a node runs there and listens beyond loopback';
-  return because('UNREACHABLE', `${target} can't be reached (${reason}); ${advice}`);
+  return joinFailure('UNREACHABLE', `${target} can't be reached (${reason}); ${advice}`);
 }
 
 /** Converts an error that occurred after a successful dial into a join failure. */
@@ -99,7 +99,7 @@ export const NO_TOKEN: JoinFailure = {
 };
 
 /** The message for a rejected node key that was presented instead of a join token. */
-export const notOurs = (target: string): string =>
+export const rejectedKeyMessage = (target: string): string =>
   `${target} doesn't know the key of this data directory as a member's; name a file with a join token with --token-file`;
 
 export function banned(target: string): JoinFailure {

@@ -12,17 +12,17 @@
 import type { ConnectionGater, MultiaddrConnection, PeerId } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
-import { Allowance } from './allowance.ts';
-import { FairRoom } from './fair-room.ts';
-import { MAX_HANDSHAKES, MAX_STRANGERS } from './libp2p-settings.ts';
+import { ConnectionLimiter } from './connection-limiter.ts';
+import { MAX_HANDSHAKES, MAX_UNAUTHENTICATED } from './libp2p-settings.ts';
 import { sourceOf } from './source.ts';
+import { TokenBucket } from './token-bucket.ts';
 
 /** Handshake rate limit per source. Large enough for a cluster whose nodes start together on one host. */
 const HANDSHAKES = { burst: 256, perSecond: 64 } as const;
 /** Maximum inbound connections per member. */
 const MEMBER_CONNECTIONS = 8;
 /** Maximum bytes from a peer that has not proved a token yet. A few hundred times the size of a proof. */
-const STRANGER_BYTES = 256 * 1024;
+const MAX_UNAUTHENTICATED_BYTES = 256 * 1024;
 
 export interface GateDependencies {
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export interface GateDependencies {
 }
 
 /** A connection from a non-member. */
-interface Guest {
+interface NonMemberConnection {
   readonly source: string;
   readonly connection: MultiaddrConnection;
   bytes: number;
@@ -38,23 +38,23 @@ interface Guest {
 
 export class Gate {
   readonly #deps: GateDependencies;
-  readonly #handshakes: Allowance;
+  readonly #handshakes: TokenBucket;
   /** Connections whose handshake has not finished. */
-  readonly #unknown = new FairRoom<MultiaddrConnection>(MAX_HANDSHAKES);
-  readonly #strangers = new FairRoom<Guest>(MAX_STRANGERS);
+  readonly #handshaking = new ConnectionLimiter<MultiaddrConnection>(MAX_HANDSHAKES);
+  readonly #unauthenticated = new ConnectionLimiter<NonMemberConnection>(MAX_UNAUTHENTICATED);
   /** Inbound connections of each member, in order of arrival. */
   readonly #members = new Map<NodeId, Set<MultiaddrConnection>>();
-  readonly #guests = new Map<NodeId, Set<Guest>>();
+  readonly #nonMembers = new Map<NodeId, Set<NonMemberConnection>>();
 
   constructor(dependencies: GateDependencies) {
     this.#deps = dependencies;
-    this.#handshakes = new Allowance(HANDSHAKES, dependencies);
+    this.#handshakes = new TokenBucket(HANDSHAKES, dependencies);
   }
 
   /** The hooks that libp2p calls for each inbound connection. */
   get gater(): ConnectionGater {
     return {
-      denyInboundConnection: (connection) => !this.#mayBegin(connection),
+      denyInboundConnection: (connection) => !this.#mayHandshake(connection),
       denyInboundEncryptedConnection: (peer, connection) => {
         this.#identify(peer, connection);
         return false;
@@ -64,58 +64,60 @@ export class Gate {
 
   /** Tracks and limits a member's connections. It needs one, or briefly two when both ends dial. */
   #admit(id: NodeId, connection: MultiaddrConnection): void {
-    const those = this.#members.get(id) ?? new Set();
-    this.#members.set(id, those.add(connection));
+    const connections = this.#members.get(id) ?? new Set();
+    this.#members.set(id, connections.add(connection));
     connection.addEventListener('close', () => {
-      those.delete(connection);
-      if (those.size === 0 && this.#members.get(id) === those) this.#members.delete(id);
+      connections.delete(connection);
+      if (connections.size === 0 && this.#members.get(id) === connections) this.#members.delete(id);
     });
-    const [oldest] = those;
-    if (those.size > MEMBER_CONNECTIONS) oldest?.abort(new Error('the member opened too many connections'));
+    const [oldest] = connections;
+    if (connections.size > MEMBER_CONNECTIONS)
+      oldest?.abort(new Error('the member opened too many connections'));
   }
 
   /** Lifts the limits for unauthenticated peers, after the peer has proved a token or become a member. */
-  welcome(id: NodeId): void {
-    for (const guest of this.#guests.get(id) ?? []) this.#strangers.leave(guest.source, guest);
-    this.#guests.delete(id);
+  liftLimits(id: NodeId): void {
+    for (const nonMember of this.#nonMembers.get(id) ?? [])
+      this.#unauthenticated.leave(nonMember.source, nonMember);
+    this.#nonMembers.delete(id);
   }
 
-  #mayBegin(connection: MultiaddrConnection): boolean {
+  #mayHandshake(connection: MultiaddrConnection): boolean {
     const source = sourceOf(connection);
     if (!this.#handshakes.take(source)) return false;
-    const longest = this.#unknown.enter(source, connection);
-    connection.addEventListener('close', () => this.#unknown.leave(source, connection));
-    longest?.abort(new Error('the peer did not authenticate while others were waiting'));
+    const evicted = this.#handshaking.enter(source, connection);
+    connection.addEventListener('close', () => this.#handshaking.leave(source, connection));
+    evicted?.abort(new Error('the peer did not authenticate while others were waiting'));
     return true;
   }
 
   #identify(peer: PeerId, connection: MultiaddrConnection): void {
     const source = sourceOf(connection);
     const id = peer.toString();
-    this.#unknown.leave(source, connection);
+    this.#handshaking.leave(source, connection);
     if (this.#deps.isMember(id)) {
       this.#admit(id, connection);
       return;
     }
-    const guest: Guest = { source, connection, bytes: 0 };
-    this.#guests.set(id, (this.#guests.get(id) ?? new Set()).add(guest));
-    connection.addEventListener('close', () => this.#forget(id, guest));
+    const nonMember: NonMemberConnection = { source, connection, bytes: 0 };
+    this.#nonMembers.set(id, (this.#nonMembers.get(id) ?? new Set()).add(nonMember));
+    connection.addEventListener('close', () => this.#forget(id, nonMember));
     // Noise has attached its own listener by now, so this one only counts bytes.
-    connection.addEventListener('message', ({ data }) => this.#count(id, guest, data.byteLength));
-    const longest = this.#strangers.enter(source, guest);
-    longest?.connection.abort(new Error('evicted for other unauthenticated peers'));
+    connection.addEventListener('message', ({ data }) => this.#count(id, nonMember, data.byteLength));
+    const evicted = this.#unauthenticated.enter(source, nonMember);
+    evicted?.connection.abort(new Error('evicted for other unauthenticated peers'));
   }
 
-  #count(id: NodeId, guest: Guest, bytes: number): void {
-    if (this.#guests.get(id)?.has(guest) !== true) return;
-    guest.bytes += bytes;
-    if (guest.bytes > STRANGER_BYTES)
-      guest.connection.abort(new Error('an unauthenticated peer sent too much data'));
+  #count(id: NodeId, nonMember: NonMemberConnection, bytes: number): void {
+    if (this.#nonMembers.get(id)?.has(nonMember) !== true) return;
+    nonMember.bytes += bytes;
+    if (nonMember.bytes > MAX_UNAUTHENTICATED_BYTES)
+      nonMember.connection.abort(new Error('an unauthenticated peer sent too much data'));
   }
 
-  #forget(id: NodeId, guest: Guest): void {
-    this.#strangers.leave(guest.source, guest);
-    const those = this.#guests.get(id);
-    if (those?.delete(guest) === true && those.size === 0) this.#guests.delete(id);
+  #forget(id: NodeId, nonMember: NonMemberConnection): void {
+    this.#unauthenticated.leave(nonMember.source, nonMember);
+    const connections = this.#nonMembers.get(id);
+    if (connections?.delete(nonMember) === true && connections.size === 0) this.#nonMembers.delete(id);
   }
 }

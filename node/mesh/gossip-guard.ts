@@ -8,17 +8,17 @@
 import { MAX_MESSAGE_BYTES } from '../../protocols/gossip/index.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
-import { Allowance } from './allowance.ts';
+import { TokenBucket } from './token-bucket.ts';
 
 /** A message costs one token, plus one for every UNIT_BYTES of its size. */
 const UNIT_BYTES = 4096;
 /** Budget per author: enough for a small notice on every change, or a large one every few seconds. */
-const AUTHOR = { burst: 2 + MAX_MESSAGE_BYTES / UNIT_BYTES, perSecond: 32 } as const;
+const AUTHOR_BUDGET = { burst: 2 + MAX_MESSAGE_BYTES / UNIT_BYTES, perSecond: 32 } as const;
 /** Budget per neighbour and author: enough to relay every message twice, plus some traffic of its own. */
-const RELAY = { burst: 4 * AUTHOR.burst, perSecond: 3 * AUTHOR.perSecond } as const;
+const RELAY_BUDGET = { burst: 4 * AUTHOR_BUDGET.burst, perSecond: 3 * AUTHOR_BUDGET.perSecond } as const;
 const MUTE_MS = 60_000;
 /** Rate limit for log lines about one author or neighbour. */
-const LOG = { burst: 3, perSecond: 0.01 } as const;
+const LOG_BUDGET = { burst: 3, perSecond: 0.01 } as const;
 
 const cost = (bytes: number): number => 1 + Math.floor(bytes / UNIT_BYTES);
 
@@ -33,21 +33,24 @@ export interface GossipGuardDependencies {
 
 export class GossipGuard {
   readonly #deps: GossipGuardDependencies;
-  readonly #own: Allowance;
-  readonly #authors: Allowance;
-  readonly #messages: Allowance;
-  readonly #bytes: Allowance;
-  readonly #log: Allowance;
+  readonly #own: TokenBucket;
+  readonly #authors: TokenBucket;
+  readonly #messages: TokenBucket;
+  readonly #bytes: TokenBucket;
+  readonly #log: TokenBucket;
   readonly #muted = new Map<NodeId, Cancel>();
 
   constructor(dependencies: GossipGuardDependencies) {
     this.#deps = dependencies;
     // Stricter than the receivers' limit, because messages can be delayed and then arrive in a burst.
-    this.#own = new Allowance({ burst: AUTHOR.burst / 2, perSecond: AUTHOR.perSecond - 4 }, dependencies);
-    this.#authors = new Allowance(AUTHOR, dependencies);
-    this.#messages = new Allowance(RELAY, dependencies);
-    this.#bytes = new Allowance(RELAY, dependencies);
-    this.#log = new Allowance(LOG, dependencies);
+    this.#own = new TokenBucket(
+      { burst: AUTHOR_BUDGET.burst / 2, perSecond: AUTHOR_BUDGET.perSecond - 4 },
+      dependencies,
+    );
+    this.#authors = new TokenBucket(AUTHOR_BUDGET, dependencies);
+    this.#messages = new TokenBucket(RELAY_BUDGET, dependencies);
+    this.#bytes = new TokenBucket(RELAY_BUDGET, dependencies);
+    this.#log = new TokenBucket(LOG_BUDGET, dependencies);
   }
 
   isMuted(id: NodeId): boolean {
@@ -55,22 +58,22 @@ export class GossipGuard {
   }
 
   /** Whether this node may publish a message of this size now. Receivers would drop messages over the limit. */
-  maySay(bytes: number): boolean {
+  mayPublish(bytes: number): boolean {
     return this.#own.take('', cost(bytes));
   }
 
-  mayHear(author: NodeId, bytes: number): boolean {
+  mayAccept(author: NodeId, bytes: number): boolean {
     return this.#authors.take(author, cost(bytes));
   }
 
   /** Charges a neighbour for a message that it delivered, whoever the author is. */
-  brought(relay: NodeId, bytes: number): void {
-    if (!this.#messages.take(relay, cost(bytes) / this.#share())) this.#mute(relay, 'messages');
+  chargeRelay(relay: NodeId, bytes: number): void {
+    if (!this.#messages.take(relay, cost(bytes) / this.#authorCount())) this.#mute(relay, 'messages');
   }
 
   /** Charges a neighbour for raw bytes on its gossip streams. */
   received(relay: NodeId, bytes: number): void {
-    if (!this.#bytes.take(relay, bytes / UNIT_BYTES / this.#share())) this.#mute(relay, 'bytes');
+    if (!this.#bytes.take(relay, bytes / UNIT_BYTES / this.#authorCount())) this.#mute(relay, 'bytes');
   }
 
   /** Whether the rate limit allows another log line about `id`. */
@@ -78,7 +81,7 @@ export class GossipGuard {
     return this.#log.take(id);
   }
 
-  #share(): number {
+  #authorCount(): number {
     return Math.max(1, this.#deps.authors());
   }
 

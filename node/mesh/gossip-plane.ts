@@ -25,7 +25,7 @@ export interface GossipPlaneDependencies {
   readonly gossip: GossipSub;
   readonly logger: Logger;
   readonly table: PeerTable;
-  readonly watch: Pick<ConnectionWatch, 'gossiped'>;
+  readonly watch: Pick<ConnectionWatch, 'recordGossip'>;
   readonly guard: GossipGuard;
   readonly handlers: Pick<MeshHandlers, 'onCapacity' | 'onDigest'>;
 }
@@ -70,7 +70,7 @@ export class GossipPlane {
     try {
       const bytes = encode(schema, message);
       if (bytes.length > MAX_MESSAGE_BYTES) throw new Error(`its ${bytes.length} bytes are over the limit`);
-      if (!guard.maySay(bytes.length)) return;
+      if (!guard.mayPublish(bytes.length)) return;
       gossip
         .publish(topic, bytes)
         .catch((error: Error) => logger.debug({ topic, error }, 'gossip not published'));
@@ -86,7 +86,7 @@ export class GossipPlane {
    */
   #listen<T>(
     topic: string,
-    judge: (author: NodeId, bytes: Uint8Array, isMember: (id: NodeId) => boolean) => GossipVerdict<T>,
+    validate: (author: NodeId, bytes: Uint8Array, isMember: (id: NodeId) => boolean) => GossipVerdict<T>,
     deliver: (message: T) => boolean,
   ): void {
     const { gossip, guard, logger, table, watch } = this.#deps;
@@ -96,31 +96,31 @@ export class GossipPlane {
       const bytes = message.data.length;
       const isOwn = relay.toString() === author;
       // Only the relay is known to be connected. A relayed message says nothing about the connection to its author.
-      table.heard(relay.toString());
-      guard.brought(relay.toString(), bytes);
+      table.recordActivity(relay.toString());
+      guard.chargeRelay(relay.toString(), bytes);
       if (guard.isMuted(relay.toString())) return TopicValidatorResult.Ignore;
-      if (isOwn && table.isMember(author) && !guard.mayHear(author, bytes))
+      if (isOwn && table.isMember(author) && !guard.mayAccept(author, bytes))
         return TopicValidatorResult.Ignore;
-      const verdict = judge(author, message.data, (id) => table.isMember(id));
+      const verdict = validate(author, message.data, (id) => table.isMember(id));
       if (verdict.verdict === 'ignore') return TopicValidatorResult.Ignore;
       if (verdict.verdict === 'reject') {
         if (guard.mayLog(author)) logger.warn({ topic, author, reason: verdict.reason }, 'gossip rejected');
         // Do not penalize a relay: it may run a version that accepts this message.
         return isOwn ? TopicValidatorResult.Reject : TopicValidatorResult.Ignore;
       }
-      watch.gossiped(author);
-      let isNews = false;
+      watch.recordGossip(author);
+      let isNew = false;
       try {
-        isNews = deliver(verdict.message);
+        isNew = deliver(verdict.message);
       } catch (error) {
         logger.error({ topic, author, error }, 'handling gossip failed');
       }
-      if (!isNews) {
+      if (!isNew) {
         // Charge the relay a second time. A correct neighbour rarely delivers stale messages.
-        if (!isOwn) guard.brought(relay.toString(), bytes);
+        if (!isOwn) guard.chargeRelay(relay.toString(), bytes);
         return TopicValidatorResult.Ignore;
       }
-      if (!isOwn && !guard.mayHear(author, bytes)) return TopicValidatorResult.Ignore;
+      if (!isOwn && !guard.mayAccept(author, bytes)) return TopicValidatorResult.Ignore;
       return TopicValidatorResult.Accept;
     });
     gossip.subscribe(topic);

@@ -24,13 +24,13 @@ export async function createGatedHost(
   dependencies: { readonly table: PeerTable; readonly gate: Gate; readonly guard: GossipGuard },
 ): Promise<GatedHost> {
   const { table, gate, guard } = dependencies;
-  const isHeard = (id: NodeId) => table.isMember(id) && !guard.isMuted(id);
+  const acceptsGossip = (id: NodeId) => table.isMember(id) && !guard.isMuted(id);
   const onBytes = (id: NodeId, count: number) => guard.received(id, count);
   const { gater } = gate;
   const made = Promise.withResolvers<MemberRegistrar>();
   const host = await createHost({ ...options, gater }, (components) => {
     const { peerId, peerStore, connectionManager, logger } = components;
-    const registrar = new MemberRegistrar({ registrar: components.registrar, isHeard, onBytes });
+    const registrar = new MemberRegistrar({ registrar: components.registrar, acceptsGossip, onBytes });
     made.resolve(registrar);
     return { privateKey: options.privateKey, peerId, peerStore, connectionManager, logger, registrar };
   });
@@ -49,8 +49,8 @@ export async function dialMember(
   if (await host.peerStore.has(peerId)) {
     for (const heard of (await host.peerStore.get(peerId)).addresses) known.add(heard.multiaddr.toString());
   }
-  const whole = [...known].flatMap((address) => withPeerId(address, id));
-  const permitted = await Promise.all(whole.map((address) => dialable(address, rules).catch(() => [])));
+  const withIds = [...known].flatMap((address) => withPeerId(address, id));
+  const permitted = await Promise.all(withIds.map((address) => dialable(address, rules).catch(() => [])));
   // Given an empty list, libp2p would dial any address that it knows.
   if (permitted.flat().length === 0) throw new Error('no address of the member may be dialled');
   await host.dial(permitted.flat());

@@ -11,8 +11,8 @@ import type { Clock, Logger } from '../lib/ports.ts';
 const SERVICE = '_fsched._udp.local';
 /** How long a discovered node is remembered. Nodes respond to a query every 10 s. */
 const FORGET_AFTER_MS = 60_000;
-const MOST_NODES = 64;
-const MOST_ADDRESSES = 8;
+const MAX_NODES = 64;
+const MAX_ADDRESSES = 8;
 
 export interface LanSearchOptions {
   readonly self: PeerId;
@@ -48,7 +48,7 @@ export class LanSearch {
       components as unknown as Parameters<ReturnType<typeof mdns>>[0],
     );
     this.#service.addEventListener('peer', ({ detail }) => {
-      if (!detail.id.equals(self)) this.#hear(detail);
+      if (!detail.id.equals(self)) this.#onDiscovered(detail);
     });
   }
 
@@ -69,10 +69,10 @@ export class LanSearch {
     );
   }
 
-  #hear({ id, multiaddrs }: PeerInfo): void {
+  #onDiscovered({ id, multiaddrs }: PeerInfo): void {
     const name = id.toString();
-    if (!this.#heard.has(name) && this.#heard.size >= MOST_NODES) return;
-    const addresses = multiaddrs.slice(0, MOST_ADDRESSES).map(String);
+    if (!this.#heard.has(name) && this.#heard.size >= MAX_NODES) return;
+    const addresses = multiaddrs.slice(0, MAX_ADDRESSES).map(String);
     this.#heard.set(name, { addresses, atMs: this.#clock.monotonicMs() });
   }
 }

@@ -13,26 +13,26 @@ import type { Clock, Logger, Random } from '../lib/ports.ts';
 import { hostOf, isLoopback } from '../net/addresses.ts';
 import { DialRules } from '../net/dial-rules.ts';
 import { ConnectionWatch } from './connection-watch.ts';
+import { DuplicatePeerDetector } from './duplicate-peer-detector.ts';
 import { NO_TOKEN } from './failures.ts';
-import { askStart, findTwin, tellTwin } from './find-twin.ts';
+import { findDuplicate, notifyDuplicate, requestStart } from './find-duplicate.ts';
 import { Gate } from './gate.ts';
 import { GossipGuard } from './gossip-guard.ts';
 import { GossipPlane } from './gossip-plane.ts';
 import { createGatedHost, dialMember } from './host.ts';
 import { loadKey } from './key-file.ts';
 import type { LanSearch } from './lan-search.ts';
-import { limitStreams, STRANGER_LIMIT_MS, type WithIdentify } from './libp2p-settings.ts';
+import { limitStreams, UNAUTHENTICATED_TIMEOUT_MS, type WithIdentify } from './libp2p-settings.ts';
 import { MemberCalls, STOPPED } from './member-calls.ts';
 import type { MemberRegistrar } from './member-registrar.ts';
 import { PeerTable, remoteAddress } from './peer-table.ts';
+import { isOlder, newStart, type ProcessStart, writeStart } from './process-start.ts';
+import { ProtocolServer } from './protocol-server.ts';
 import { RaftLinks } from './raft-links.ts';
 import { Redialer } from './redialer.ts';
-import { Serving } from './serving.ts';
-import { isOlder, newStart, type Start, writeStart } from './starts.ts';
-import { dialTarget, joinThrough } from './strangers.ts';
 import { TimerScope } from './timer-scope.ts';
-import { TwinWatch } from './twin-watch.ts';
 import { type Mesh, type MeshDoor, MeshError, type MeshHandlers, type MeshOptions } from './types.ts';
+import { dialTarget, joinThrough } from './unauthenticated-requests.ts';
 
 export interface Libp2pMeshDependencies {
   readonly clock: Clock;
@@ -74,9 +74,9 @@ export class Libp2pMesh implements Mesh {
   readonly #links: RaftLinks;
   readonly #redialer: Redialer;
   readonly #watch: ConnectionWatch;
-  readonly #start: Start;
-  readonly #twins: TwinWatch;
-  #finding: Promise<string | null> | null = null;
+  readonly #start: ProcessStart;
+  readonly #duplicates: DuplicatePeerDetector;
+  #duplicateSearch: Promise<string | null> | null = null;
   #state: 'new' | 'running' | 'stopped' = 'new';
   #running: Running | null = null;
   #lan: LanSearch | null = null;
@@ -113,14 +113,14 @@ export class Libp2pMesh implements Mesh {
       registrar: () => this.#running?.registrar ?? null,
       isMuted: (id) => this.#guard.isMuted(id),
     });
-    this.#twins = new TwinWatch({
+    this.#duplicates = new DuplicatePeerDetector({
       clock,
       logger,
       table: this.#table,
-      ask: async (connection, limitMs) =>
-        this.#running && askStart(this.#running.host, connection, clock, limitMs),
-      tell: (connection, addresses) => tellTwin(connection, addresses, clock),
-      onTwins: (id) => this.#running?.handlers.onTwins(id),
+      requestReport: async (connection, limitMs) =>
+        this.#running && requestStart(this.#running.host, connection, clock, limitMs),
+      notify: (connection, addresses) => notifyDuplicate(connection, addresses, clock),
+      onDuplicate: (id) => this.#running?.handlers.onTwins(id),
     });
     const calls = new MemberCalls(
       { self: this.id },
@@ -149,15 +149,15 @@ export class Libp2pMesh implements Mesh {
       guard: this.#guard,
       links: this.#links,
       watch: this.#watch,
-      twins: this.#twins,
+      duplicates: this.#duplicates,
     };
     const userAgent = writeStart(this.#start);
     const { host, registrar } = await createGatedHost({ ...this.#options, userAgent }, parts);
     host.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail));
     host.addEventListener('connection:close', ({ detail }) => this.#onClose(detail));
-    const onProved = (connection: Connection) => this.#beginJoining(connection);
+    const onAuthenticated = (connection: Connection) => this.#beginJoining(connection);
     const own = { self: this.id };
-    await new Serving(own, { ...parts, handlers, onProved }).register(host);
+    await new ProtocolServer(own, { ...parts, handlers, onAuthenticated }).register(host);
     const gossip = new GossipPlane({ ...parts, gossip: host.services.gossip, handlers });
     this.#running = { host, handlers, gossip, registrar };
     let listening = 0;
@@ -207,20 +207,20 @@ export class Libp2pMesh implements Mesh {
     return this.#table.views((id) => this.#redialer.state(id));
   }
 
-  twins(): ReturnType<Mesh['twins']> {
-    return this.#twins.seen();
+  duplicatePeers(): ReturnType<Mesh['duplicatePeers']> {
+    return this.#duplicates.seen();
   }
 
   /** Concurrent callers share one check, because several members may report a duplicate at the same time. */
   findTwin(addresses: readonly string[]): Promise<string | null> {
     const isFirst = this.#state === 'new';
-    const isTwin = (start: Start | null): boolean =>
+    const isDuplicate = (start: ProcessStart | null): boolean =>
       isFirst || (start !== null && start.nonce !== this.#start.nonce && isOlder(start, this.#start));
-    const parts = { clock: this.#deps.clock, rules: this.#dialRules, isTwin };
-    this.#finding ??= findTwin(this.id, addresses, parts).finally(() => {
-      this.#finding = null;
+    const parts = { clock: this.#deps.clock, rules: this.#dialRules, isDuplicate };
+    this.#duplicateSearch ??= findDuplicate(this.id, addresses, parts).finally(() => {
+      this.#duplicateSearch = null;
     });
-    return this.#finding;
+    return this.#duplicateSearch;
   }
 
   setCluster(clusterId: string | null, members: readonly KnownPeer[]): void {
@@ -229,23 +229,23 @@ export class Libp2pMesh implements Mesh {
     this.#running.gossip.setCluster(clusterId);
     for (const peer of removed) {
       this.#redialer.forget(peer.id);
-      this.#twins.forget(peer.id);
-      this.#running.registrar.expel(peerIdFromString(peer.id));
-      if (peer.connections.length > 0) this.#lost(peer.id);
+      this.#duplicates.forget(peer.id);
+      this.#running.registrar.disconnect(peerIdFromString(peer.id));
+      if (peer.connections.length > 0) this.#onMemberLost(peer.id);
       for (const { connection } of [...peer.connections]) this.#closeUnlessMember(connection);
     }
     for (const peer of added) {
-      this.#gate.welcome(peer.id);
+      this.#gate.liftLimits(peer.id);
       for (const { connection } of peer.connections) {
         limitStreams(connection, true);
-        void this.#twins.examine(connection);
+        void this.#duplicates.examine(connection);
       }
       const connection = this.#table.connection(peer.id);
-      if (connection === null) this.#redialer.chaseNow(peer.id);
-      else this.#welcome(connection);
+      if (connection === null) this.#redialer.redialNow(peer.id);
+      else this.#onMemberConnected(connection);
     }
     for (const peer of readdressed) {
-      if (peer.connections.length === 0) this.#redialer.chaseNow(peer.id);
+      if (peer.connections.length === 0) this.#redialer.redialNow(peer.id);
     }
   }
 
@@ -318,11 +318,11 @@ export class Libp2pMesh implements Mesh {
     if (this.#state !== 'running' || connection.status !== 'open') return;
     const id = connection.remotePeer.toString();
     const first = this.#table.opened(connection);
-    void this.#twins.examine(connection);
+    void this.#duplicates.examine(connection);
     const isMember = this.#table.isMember(id);
     limitStreams(connection, isMember);
-    if (!isMember) this.#limitStranger(connection);
-    else if (first) this.#welcome(connection);
+    if (!isMember) this.#limitUnauthenticated(connection);
+    else if (first) this.#onMemberConnected(connection);
   }
 
   #onClose(connection: Connection): void {
@@ -335,20 +335,20 @@ export class Libp2pMesh implements Mesh {
       return;
     }
     if (last) {
-      this.#lost(id);
+      this.#onMemberLost(id);
       this.#redialer.lost(id);
       return;
     }
     // Gossip may have used the closed connection. The Raft link moves to the remaining one by itself.
     const other = this.#table.connection(id);
-    if (other !== null) this.#running?.registrar.revive(other);
+    if (other !== null) this.#running?.registrar.reopenStream(other);
   }
 
   /** Called when a member connects, or when a connected peer becomes a member. */
-  #welcome(connection: Connection): void {
+  #onMemberConnected(connection: Connection): void {
     const id = connection.remotePeer.toString();
     this.#redialer.reached(id);
-    this.#table.heard(id);
+    this.#table.recordActivity(id);
     this.#running?.registrar.admit(connection);
     this.#links.keep(id);
     this.#deps.logger.info({ peer: id, address: remoteAddress(connection) }, 'member connected');
@@ -358,11 +358,11 @@ export class Libp2pMesh implements Mesh {
   #onMute(id: NodeId, muted: boolean): void {
     const registrar = this.#running?.registrar;
     const connection = this.#table.connection(id);
-    if (muted) registrar?.expel(peerIdFromString(id));
+    if (muted) registrar?.disconnect(peerIdFromString(id));
     else if (connection !== null && this.#table.isMember(id)) registrar?.admit(connection);
   }
 
-  #lost(id: NodeId): void {
+  #onMemberLost(id: NodeId): void {
     this.#links.drop(id);
     this.#watch.forget(id);
     this.#deps.logger.info({ peer: id }, 'member lost');
@@ -379,12 +379,12 @@ export class Libp2pMesh implements Mesh {
     return () => {
       end();
       // Restart the time limit, so that the peer has time to become a member.
-      this.#limitStranger(connection);
+      this.#limitUnauthenticated(connection);
     };
   }
 
-  #limitStranger(connection: Connection): void {
-    this.#deps.clock.after(STRANGER_LIMIT_MS, () => {
+  #limitUnauthenticated(connection: Connection): void {
+    this.#deps.clock.after(UNAUTHENTICATED_TIMEOUT_MS, () => {
       const peer = this.#table.get(connection.remotePeer.toString());
       if (peer?.joining === 0) this.#closeUnlessMember(connection);
     });

@@ -14,19 +14,19 @@ import { corked } from './corked.ts';
 import { paced } from './paced.ts';
 
 /** A non-member's connection is closed after this time, unless the peer is joining. */
-export const STRANGER_LIMIT_MS = 10_000;
+export const UNAUTHENTICATED_TIMEOUT_MS = 10_000;
 /** Maximum connections from unauthenticated peers, to bound memory. Further ones evict the oldest. */
-export const MAX_STRANGERS = 64;
+export const MAX_UNAUTHENTICATED = 64;
 /** Maximum handshakes in progress. Further ones evict the oldest. */
 export const MAX_HANDSHAKES = 256;
 /** Maximum streams on an unauthenticated peer's connection. It needs them only to prove a token and for identify. */
-export const STRANGER_STREAMS = 16;
+export const UNAUTHENTICATED_STREAMS = 16;
 const MEMBER_STREAMS = 4096;
 /**
  * Timeout for dialling an address given by an API caller, including the Noise handshake. It is short, so that an
  * unresponsive target does not take longer than one that refuses.
  */
-export const STRANGER_DIAL_LIMIT_MS = 3000;
+export const JOIN_DIAL_TIMEOUT_MS = 3000;
 /** Interval at which connections are pinged and checked. */
 export const WATCH_PERIOD_MS = 5000;
 
@@ -87,8 +87,8 @@ const muxer = yamux({
 export function limitStreams(connection: Connection, isMember: boolean): void {
   const { muxer } = connection as Connection & { readonly muxer?: { maxInboundStreams?: number } };
   if (muxer?.maxInboundStreams === undefined) throw new Error('libp2p has another muxer than before');
-  muxer.maxInboundStreams = isMember ? MEMBER_STREAMS : STRANGER_STREAMS;
-  if (!isMember && connection.streams.length > STRANGER_STREAMS) {
+  muxer.maxInboundStreams = isMember ? MEMBER_STREAMS : UNAUTHENTICATED_STREAMS;
+  if (!isMember && connection.streams.length > UNAUTHENTICATED_STREAMS) {
     connection.abort(new Error('an unauthenticated peer opens too many streams'));
   }
 }

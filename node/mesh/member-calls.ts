@@ -48,7 +48,7 @@ export class MemberCalls {
 
   readonly call: Mesh['call'] = (to, request, options = {}) => {
     if (to === this.#self) return this.#callSelf(request);
-    return this.#reach(to, async (connection) =>
+    return this.#withConnection(to, async (connection) =>
       succeed(await this.#control.call(connection, request, options)),
     );
   };
@@ -58,7 +58,7 @@ export class MemberCalls {
 
   readonly openHttp: Mesh['openHttp'] = async (to) => {
     if (to !== this.#self) {
-      return this.#over(to, HTTP_PROTOCOL, STREAM_LIMITS.http, async (stream) =>
+      return this.#withStream(to, HTTP_PROTOCOL, STREAM_LIMITS.http, async (stream) =>
         succeed(new StreamDuplex(stream)),
       );
     }
@@ -93,7 +93,7 @@ export class MemberCalls {
     if (peer !== this.#self) {
       if (!isValid(Sha256, sha256))
         return fail({ code: 'PROTOCOL', message: `"${sha256}" is not a SHA-256` });
-      return this.#over(peer, BLOB_PROTOCOL, STREAM_LIMITS.blob, async (stream) =>
+      return this.#withStream(peer, BLOB_PROTOCOL, STREAM_LIMITS.blob, async (stream) =>
         blobOutcome(await transfer(stream, { shelf, timers: clock })),
       );
     }
@@ -102,28 +102,28 @@ export class MemberCalls {
     return fail({ code: 'REFUSED', message: `this node doesn't hold the blob ${sha256}` });
   }
 
-  #over<T>(
+  #withStream<T>(
     to: NodeId,
     protocol: string,
     options: Omit<OpenOptions, 'clock'>,
-    talk: (stream: Stream) => Promise<Outcome<T, MeshFailure>>,
+    exchange: (stream: Stream) => Promise<Outcome<T, MeshFailure>>,
   ): Promise<Outcome<T, MeshFailure>> {
     const { clock } = this.#deps;
-    return this.#reach(to, async (connection) =>
-      talk(await openStream(connection, protocol, { ...options, clock })),
+    return this.#withConnection(to, async (connection) =>
+      exchange(await openStream(connection, protocol, { ...options, clock })),
     );
   }
 
-  async #reach<T>(
+  async #withConnection<T>(
     to: NodeId,
-    talk: (connection: Connection) => Promise<Outcome<T, MeshFailure>>,
+    exchange: (connection: Connection) => Promise<Outcome<T, MeshFailure>>,
   ): Promise<Outcome<T, MeshFailure>> {
     const { connection: find, handlers } = this.#deps;
     if (handlers() === null) return fail(STOPPED);
     const connection = find(to);
     if (connection === null) return fail({ code: 'UNREACHABLE', message: `${to} is not connected` });
     try {
-      return await talk(connection);
+      return await exchange(connection);
     } catch (cause) {
       return fail(asMeshFailure(cause));
     }

@@ -14,7 +14,7 @@ type Registrar = GossipSubComponents['registrar'];
 export interface MemberRegistrarDependencies {
   readonly registrar: Registrar;
   /** Whether gossip from this peer is accepted. It is for members that are not muted. */
-  readonly isHeard: (id: string) => boolean;
+  readonly acceptsGossip: (id: string) => boolean;
   /** Called with the number of gossip bytes received from an accepted peer. */
   readonly onBytes: (id: string, count: number) => void;
 }
@@ -27,7 +27,7 @@ interface Waiting {
 
 export class MemberRegistrar implements Registrar {
   readonly #registrar: Registrar;
-  readonly #isHeard: (id: string) => boolean;
+  readonly #acceptsGossip: (id: string) => boolean;
   readonly #onBytes: (id: string, count: number) => void;
   readonly #topologies = new Map<string, Topology>();
   readonly #waiting = new Map<string, Waiting>();
@@ -36,15 +36,15 @@ export class MemberRegistrar implements Registrar {
 
   constructor(dependencies: MemberRegistrarDependencies) {
     this.#registrar = dependencies.registrar;
-    this.#isHeard = dependencies.isHeard;
+    this.#acceptsGossip = dependencies.acceptsGossip;
     this.#onBytes = dependencies.onBytes;
   }
 
   handle: Registrar['handle'] = (protocol, handler, options) => {
     const gated: StreamHandler = (stream, connection) => {
       const id = connection.remotePeer.toString();
-      if (this.#isHeard(id)) return this.#hand({ stream, connection, handler });
-      this.#keep(id, { stream, connection, handler });
+      if (this.#acceptsGossip(id)) return this.#deliver({ stream, connection, handler });
+      this.#park(id, { stream, connection, handler });
     };
     return this.#registrar.handle(protocol, gated, options);
   };
@@ -53,7 +53,7 @@ export class MemberRegistrar implements Registrar {
     const gated: Topology = {
       ...topology,
       onConnect: (peer, connection) => {
-        if (this.#isHeard(peer.toString())) return topology.onConnect?.(peer, connection);
+        if (this.#acceptsGossip(peer.toString())) return topology.onConnect?.(peer, connection);
       },
       onDisconnect: (peer) => topology.onDisconnect?.(peer),
     };
@@ -72,18 +72,18 @@ export class MemberRegistrar implements Registrar {
     const id = connection.remotePeer.toString();
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
-    this.revive(connection);
-    if (waiting?.stream.status === 'open') void this.#hand(waiting);
+    this.reopenStream(connection);
+    if (waiting?.stream.status === 'open') void this.#deliver(waiting);
   }
 
   /** Makes gossipsub open a stream on `connection` if it has none to that peer. Otherwise does nothing. */
-  revive(connection: Connection): void {
-    if (!this.#isHeard(connection.remotePeer.toString())) return;
+  reopenStream(connection: Connection): void {
+    if (!this.#acceptsGossip(connection.remotePeer.toString())) return;
     for (const topology of this.#first()) void topology.onConnect?.(connection.remotePeer, connection);
   }
 
   /** Stops all gossip with the peer. */
-  expel(peer: PeerId): void {
+  disconnect(peer: PeerId): void {
     this.#waiting.delete(peer.toString());
     for (const topology of this.#first()) void topology.onDisconnect?.(peer);
     // Gossipsub closes only its own end and would continue to read.
@@ -99,7 +99,7 @@ export class MemberRegistrar implements Registrar {
   unuse: Registrar['unuse'] = (protocol) => this.#registrar.unuse(protocol);
   getMiddleware: Registrar['getMiddleware'] = (protocol) => this.#registrar.getMiddleware(protocol);
 
-  #hand({ stream, connection, handler }: Waiting): void | Promise<void> {
+  #deliver({ stream, connection, handler }: Waiting): void | Promise<void> {
     const id = connection.remotePeer.toString();
     const streams = this.#heard.get(id) ?? new Set();
     this.#heard.set(id, streams.add(stream));
@@ -119,7 +119,7 @@ export class MemberRegistrar implements Registrar {
     if (first.done !== true) yield first.value;
   }
 
-  #keep(id: string, waiting: Waiting): void {
+  #park(id: string, waiting: Waiting): void {
     this.#waiting.get(id)?.stream.abort(new Error('replaced by a newer stream'));
     this.#waiting.set(id, waiting);
     waiting.stream.addEventListener('close', () => {

@@ -5,18 +5,18 @@
 import type { Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
 
 /** Streams accepted per connection in one event loop iteration. */
-const STREAMS_A_TURN = 4;
+const STREAMS_PER_TURN = 4;
 /** Maximum bytes buffered on waiting streams. Beyond it, the newest streams are aborted. */
 const WAITING_BYTES = 64 * 1024 * 1024;
 
 type Opened = Pick<Stream, 'status' | 'readBufferLength' | 'abort'>;
-type Take<T> = (event: { readonly detail: T }) => void;
+type Listener<T> = (event: { readonly detail: T }) => void;
 
 /** @param inNextTurn schedules a callback for the next event loop iteration */
 export function pace<T extends Opened>(
-  take: Take<T>,
+  listener: Listener<T>,
   inNextTurn: (next: () => void) => unknown = setImmediate,
-): Take<T> {
+): Listener<T> {
   const waiting = new Set<{ readonly detail: T }>();
   let taken = 0;
   const turn = (): void => {
@@ -27,20 +27,20 @@ export function pace<T extends Opened>(
       bytes += stream.readBufferLength;
       if (bytes > WAITING_BYTES) stream.abort(new Error('too much data on pending streams'));
       if (stream.status !== 'open') waiting.delete(event);
-      else if (taken < STREAMS_A_TURN) {
+      else if (taken < STREAMS_PER_TURN) {
         waiting.delete(event);
         taken += 1;
-        take(event);
+        listener(event);
       }
     }
     if (taken > 0) inNextTurn(turn);
   };
   return (event) => {
     if (taken === 0) inNextTurn(turn);
-    if (taken === STREAMS_A_TURN) waiting.add(event);
+    if (taken === STREAMS_PER_TURN) waiting.add(event);
     else {
       taken += 1;
-      take(event);
+      listener(event);
     }
   };
 }
@@ -56,7 +56,7 @@ export function paced<Components>(
       const muxer: StreamMuxer = create(connection);
       const listen = muxer.addEventListener.bind(muxer) as (...args: unknown[]) => void;
       muxer.addEventListener = (type: string, listener: unknown, ...rest: unknown[]): void =>
-        listen(type, type === 'stream' ? pace(listener as Take<Stream>) : listener, ...rest);
+        listen(type, type === 'stream' ? pace(listener as Listener<Stream>) : listener, ...rest);
       return muxer;
     };
     return factory;

@@ -112,7 +112,7 @@ export class PeerTable {
     };
   }
 
-  heard(id: NodeId): void {
+  recordActivity(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer !== undefined) peer.lastHeardAtMs = this.#clock.monotonicMs();
   }

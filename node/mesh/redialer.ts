@@ -8,7 +8,7 @@ const DELAY: BackOffRange = { firstMs: 250, longestMs: 15_000 };
 /** A connection that lasts this long counts as stable and resets the backoff. */
 const SETTLED_MS = 5000;
 
-interface Chase {
+interface Redial {
   attempts: number;
   nextAtMs: number;
   dialling: boolean;
@@ -24,7 +24,7 @@ export interface RedialerDependencies {
 
 export class Redialer {
   readonly #deps: RedialerDependencies;
-  readonly #chases = new Map<NodeId, Chase>();
+  readonly #redials = new Map<NodeId, Redial>();
   /** For each connected peer, the number of attempts that it took and the time when it connected. */
   readonly #reached = new Map<NodeId, { readonly attempts: number; readonly atMs: number }>();
 
@@ -33,73 +33,73 @@ export class Redialer {
   }
 
   /** Dials immediately, skipping any pending backoff. */
-  chaseNow(id: NodeId): void {
-    const chase = this.#chases.get(id) ?? this.#begin(id, 0);
-    if (!chase.dialling) this.#schedule(id, chase, 0);
+  redialNow(id: NodeId): void {
+    const redial = this.#redials.get(id) ?? this.#begin(id, 0);
+    if (!redial.dialling) this.#schedule(id, redial, 0);
   }
 
   /** Starts redialling after the connection to `id` was lost. */
   lost(id: NodeId): void {
-    if (this.#chases.has(id)) return;
+    if (this.#redials.has(id)) return;
     const before = this.#reached.get(id);
     this.#reached.delete(id);
     const settled = before === undefined || this.#deps.clock.monotonicMs() - before.atMs >= SETTLED_MS;
-    const chase = this.#begin(id, settled ? 0 : before.attempts + 1);
-    this.#schedule(id, chase, this.#delayMs(chase));
+    const redial = this.#begin(id, settled ? 0 : before.attempts + 1);
+    this.#schedule(id, redial, this.#delayMs(redial));
   }
 
   /** Stops redialling because `id` is connected, whichever end dialled. */
   reached(id: NodeId): void {
-    const chase = this.#chases.get(id);
-    chase?.cancel();
-    this.#chases.delete(id);
-    this.#reached.set(id, { attempts: chase?.attempts ?? 0, atMs: this.#deps.clock.monotonicMs() });
+    const redial = this.#redials.get(id);
+    redial?.cancel();
+    this.#redials.delete(id);
+    this.#reached.set(id, { attempts: redial?.attempts ?? 0, atMs: this.#deps.clock.monotonicMs() });
   }
 
   /** Stops redialling because `id` is no longer a member. */
   forget(id: NodeId): void {
-    this.#chases.get(id)?.cancel();
-    this.#chases.delete(id);
+    this.#redials.get(id)?.cancel();
+    this.#redials.delete(id);
     this.#reached.delete(id);
   }
 
   state(id: NodeId): { readonly attempts: number; readonly nextAtMs: number } | null {
-    const chase = this.#chases.get(id);
-    return chase === undefined ? null : { attempts: chase.attempts, nextAtMs: chase.nextAtMs };
+    const redial = this.#redials.get(id);
+    return redial === undefined ? null : { attempts: redial.attempts, nextAtMs: redial.nextAtMs };
   }
 
   stop(): void {
-    for (const chase of this.#chases.values()) chase.cancel();
-    this.#chases.clear();
+    for (const redial of this.#redials.values()) redial.cancel();
+    this.#redials.clear();
     this.#reached.clear();
   }
 
-  #begin(id: NodeId, attempts: number): Chase {
+  #begin(id: NodeId, attempts: number): Redial {
     const nextAtMs = this.#deps.clock.monotonicMs();
-    const chase: Chase = { attempts, nextAtMs, dialling: false, cancel: () => {} };
-    this.#chases.set(id, chase);
-    return chase;
+    const redial: Redial = { attempts, nextAtMs, dialling: false, cancel: () => {} };
+    this.#redials.set(id, redial);
+    return redial;
   }
 
   /** Uses full jitter, so that nodes that were disconnected together do not redial together. */
-  #delayMs({ attempts }: Chase): number {
+  #delayMs({ attempts }: Redial): number {
     return this.#deps.random.next() * backOff(DELAY, attempts);
   }
 
-  #schedule(id: NodeId, chase: Chase, delayMs: number): void {
+  #schedule(id: NodeId, redial: Redial, delayMs: number): void {
     const { clock } = this.#deps;
-    chase.cancel();
-    chase.nextAtMs = clock.monotonicMs() + delayMs;
-    chase.cancel = clock.after(delayMs, () => void this.#try(id, chase));
+    redial.cancel();
+    redial.nextAtMs = clock.monotonicMs() + delayMs;
+    redial.cancel = clock.after(delayMs, () => void this.#try(id, redial));
   }
 
-  async #try(id: NodeId, chase: Chase): Promise<void> {
-    chase.dialling = true;
+  async #try(id: NodeId, redial: Redial): Promise<void> {
+    redial.dialling = true;
     await this.#deps.dial(id);
-    chase.dialling = false;
+    redial.dialling = false;
     // During the dial, the peer connected or was removed, or the redialer stopped.
-    if (this.#chases.get(id) !== chase) return;
-    chase.attempts += 1;
-    this.#schedule(id, chase, this.#delayMs(chase));
+    if (this.#redials.get(id) !== redial) return;
+    redial.attempts += 1;
+    this.#schedule(id, redial, this.#delayMs(redial));
   }
 }

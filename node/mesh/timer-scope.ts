@@ -19,7 +19,7 @@ export class TimerScope implements Clock {
   }
 
   after(delayMs: number, task: () => void): Cancel {
-    return this.#keep((done) =>
+    return this.#track((done) =>
       this.#clock.after(delayMs, () => {
         done();
         task();
@@ -34,7 +34,7 @@ export class TimerScope implements Clock {
   }
 
   every(periodMs: number, task: () => void): Cancel {
-    return this.#keep(() => this.#clock.every(periodMs, task));
+    return this.#track(() => this.#clock.every(periodMs, task));
   }
 
   /** Cancels all timers. Timers that are set later never fire. */
@@ -44,7 +44,7 @@ export class TimerScope implements Clock {
     this.#pending.clear();
   }
 
-  #keep(start: (done: () => void) => Cancel): Cancel {
+  #track(start: (done: () => void) => Cancel): Cancel {
     if (this.#stopped) return () => {};
     const cancel = start(() => this.#pending.delete(cancel));
     this.#pending.add(cancel);

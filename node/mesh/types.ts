@@ -22,7 +22,7 @@ import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Inspection, PeerView } from '../../protocols/schema/views.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Twins } from './twin-watch.ts';
+import type { DuplicatePeer } from './duplicate-peer-detector.ts';
 
 /** Why a request to a peer failed. */
 export interface MeshFailure {
@@ -108,7 +108,7 @@ export interface Mesh extends AsyncDisposable {
   addresses(): readonly string[];
   peers(): readonly PeerView[];
   /** Members that were found to run twice, with the addresses of both processes. */
-  twins(): readonly Twins[];
+  duplicatePeers(): readonly DuplicatePeer[];
   /**
    * Returns the one of `addresses` at which an older process with this node's key runs, or null. Before the mesh has
    * started, every other process counts as older, regardless of the clocks.

@@ -128,7 +128,7 @@ async function* contentOf(
 
 /** Verifies a backup and decodes its tables. @throws as `verifyBackup` */
 export async function readBackup(...args: Parameters<typeof verifyBackup>): Promise<Backup> {
-  return withTables(await verifyBackup(...args));
+  return withStateStore(await verifyBackup(...args));
 }
 
 /** Whether the backup's state may have records and fields that this version does not know. */
@@ -142,7 +142,7 @@ export const isFromLaterVersion = ({ featureLevel = 0 }: BackupHead): boolean =>
  */
 export async function verifyBackup(
   source: AsyncIterable<Uint8Array>,
-  takeFile: (sha256: string, content: AsyncIterable<Uint8Array>) => Promise<void> = readThrough,
+  takeFile: (sha256: string, content: AsyncIterable<Uint8Array>) => Promise<void> = discard,
 ): Promise<VerifiedBackup> {
   await using bytes = new ByteSource(source);
   await readFirstLine(bytes);
@@ -186,7 +186,7 @@ export function summaryOf({ head, stateStore, files }: Backup): BackupSummary {
   };
 }
 
-async function readThrough(_sha256: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+async function discard(_sha256: string, content: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const _ of content);
 }
 
@@ -201,13 +201,13 @@ async function* hashed(
 }
 
 async function readFirstLine(bytes: ByteSource): Promise<void> {
-  const line = (await bytes.exactly(FIRST_LINE_BYTES).catch(foreign)).toString('latin1');
-  const format = FIRST_LINE.exec(line)?.[1] ?? foreign();
+  const line = (await bytes.exactly(FIRST_LINE_BYTES).catch(throwNotABackup)).toString('latin1');
+  const format = FIRST_LINE.exec(line)?.[1] ?? throwNotABackup();
   if (Number(format) !== FORMAT)
     throw new BackupError('the backup was made by a later fsched version: restore it with that version');
 }
 
-function foreign(cause?: unknown): never {
+function throwNotABackup(cause?: unknown): never {
   // Rethrow errors of the source itself, such as an unreadable file.
   if (cause !== undefined && !(cause instanceof BackupError)) throw cause;
   throw new BackupError('the file is not a backup: give a file that "fsched backup" has written');
@@ -232,7 +232,7 @@ async function readFrame<S extends TSchema>(bytes: ByteSource, schema: S): Promi
 }
 
 /** Decodes the snapshot. Its bytes are already verified, so a decoding error means a version mismatch. */
-export function withTables(backup: VerifiedBackup): Backup {
+export function withStateStore(backup: VerifiedBackup): Backup {
   const { version, featureLevel } = backup.head;
   if (isFromLaterVersion(backup.head))
     throw new BackupError(

@@ -11,10 +11,10 @@ import { loadIdentity, saveIdentity } from '../membership/cluster-identity.ts';
 import { loadKey } from '../mesh/key-file.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { type Salvage, salvageLog } from '../store/log-salvage.ts';
-import { onCopy } from './on-copy.ts';
+import { repairOnCopy } from './repair-on-copy.ts';
 
 /** Suffix of the retained damaged log. The next repair overwrites that copy. */
-const KEEP_AS = 'damage';
+const BACKUP_SUFFIX = 'damage';
 
 /**
  * Returns null and changes nothing if no other node can lead, or if this node's term and vote are unknown.
@@ -31,20 +31,20 @@ export async function rebuild(
     ({ mtimeMs }) => mtimeMs,
     () => 0,
   );
-  return onCopy(log, async (copy) => {
-    const nothing = { value: null, keepAs: null };
+  return repairOnCopy(log, async (copy) => {
+    const unchanged = { value: null, backupSuffix: null };
     const salvage = await salvageLog(copy).catch(unlessDamaged);
-    if (salvage === null || salvage.promisedTerm === null) return nothing;
+    if (salvage === null || salvage.promisedTerm === null) return unchanged;
     await using store = await openLevelLogStore({ directory: copy });
     const identity = await loadIdentity(store).catch(() => null);
-    if (identity === null || identity.removed) return nothing;
+    if (identity === null || identity.removed) return unchanged;
     // Trust all known peers only if no Raft configuration survived.
     const known = salvage.voters.length > 0 ? salvage.voters : identity.peers.map(({ id }) => id);
     const voters = known.filter((id) => id !== self);
-    if (voters.length === 0) return nothing;
+    if (voters.length === 0) return unchanged;
     // The mark is written immediately but synced later, so its last index may be too low after a reboot.
-    const isSure = salvage.hadIndex !== null && markedAtMs > bootedAtMs;
-    const hadIndex = isSure ? salvage.hadIndex : Number.MAX_SAFE_INTEGER;
+    const isIndexKnown = salvage.hadIndex !== null && markedAtMs > bootedAtMs;
+    const hadIndex = isIndexKnown ? salvage.hadIndex : Number.MAX_SAFE_INTEGER;
     const term = salvage.promisedTerm;
     // The node may still be missing entries from earlier damage.
     const before = await loadLost(store).catch(() => null);
@@ -52,7 +52,7 @@ export async function rebuild(
     await saveLost(store, { term, index, voters });
     // A founder with an empty log would found its cluster again.
     await saveIdentity(store, { ...identity, founder: false });
-    return { value: salvage, keepAs: KEEP_AS };
+    return { value: salvage, backupSuffix: BACKUP_SUFFIX };
   });
 }
 

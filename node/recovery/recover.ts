@@ -5,7 +5,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import type { Image, LogStore } from '../consensus/log-store.ts';
+import type { LogStore, Snapshot } from '../consensus/log-store.ts';
 import { saveLost } from '../consensus/lost-record.ts';
 import type { Entry, NodeId } from '../consensus/types.ts';
 import type { Clock, Random } from '../lib/ports.ts';
@@ -14,8 +14,8 @@ import { loadKey } from '../mesh/key-file.ts';
 import { StateStore } from '../state/state-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { assertUnused, type Salvage, salvageLog } from '../store/log-salvage.ts';
-import { foundAnew } from './found-anew.ts';
-import { onCopy } from './on-copy.ts';
+import { foundNewCluster } from './new-cluster.ts';
+import { repairOnCopy } from './repair-on-copy.ts';
 
 export class RecoveryError extends Error {
   override readonly name = 'RecoveryError';
@@ -61,9 +61,9 @@ export async function recover(
     });
   }
   await assertUnused(log);
-  return onCopy(log, async (copy) => {
+  return repairOnCopy(log, async (copy) => {
     const recovery = await recoverLog(dataDir, copy, ports);
-    return { value: recovery, keepAs: isDone ? recovery.newClusterId : null };
+    return { value: recovery, backupSuffix: isDone ? recovery.newClusterId : null };
   });
 }
 
@@ -72,8 +72,8 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   const salvage = await salvageLog(directory);
   if (salvage?.lastIndex === 0) throw new RecoveryError(`nothing is left of the log: ${salvage.why}`);
   await using store = await openLevelLogStore({ directory });
-  const { hardState, base, entries, image } = await store.load();
-  const stateStore = await tablesOf(store, image, entries);
+  const { hardState, base, entries, image: snapshot } = await store.load();
+  const stateStore = await replayLog(store, snapshot, entries);
   const lastIndex = entries.at(-1)?.index ?? base.index;
   if (stateStore.member(node) === undefined) {
     const advice = 'recover another one that was a member, or start this one with an empty data directory';
@@ -88,7 +88,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     clusterId: (await loadIdentity(store).catch(() => null))?.clusterId ?? null,
     newClusterId: ports.random.id(),
     lastIndex,
-    uncommitted: Math.max(0, lastIndex - Math.max(hardState.commitIndex, image?.at.index ?? 0)),
+    uncommitted: Math.max(0, lastIndex - Math.max(hardState.commitIndex, snapshot?.at.index ?? 0)),
     tasks: stateStore.tasks().length,
     runs: [...stateStore.runs()].length + stateStore.archive.runCount,
     removed: others.map(({ id, name }) => ({ id, name })),
@@ -97,27 +97,27 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   };
   await saveLost(store, null);
   const founding = { ...recovery, action: 'recover', term: hardState.term + 1 } as const;
-  await foundAnew(store, founding, ports.clock.nowMs());
+  await foundNewCluster(store, founding, ports.clock.nowMs());
   return recovery;
 }
 
 /** Applies every entry, committed or not, because it is no longer known which ones were acknowledged to clients. */
-async function tablesOf(
+async function replayLog(
   store: Pick<LogStore, 'readChunk'>,
-  image: Image | null,
+  snapshot: Snapshot | null,
   entries: readonly Entry[],
 ): Promise<StateStore> {
   const stateStore = new StateStore();
   const restoration = stateStore.restore();
-  for (let number = 0; image !== null && number < image.chunks; number += 1) {
-    const chunk = await store.readChunk(image.at.index, number);
+  for (let number = 0; snapshot !== null && number < snapshot.chunks; number += 1) {
+    const chunk = await store.readChunk(snapshot.at.index, number);
     if (chunk === null) throw new RecoveryError("the log's snapshot is incomplete");
     restoration.take(chunk);
   }
   restoration.finish();
   for (const entry of entries) {
-    const isNews = entry.index > (image?.at.index ?? 0);
-    if (entry.kind === 'command' && isNews) stateStore.apply(entry.data, entry.index);
+    const isAfterSnapshot = entry.index > (snapshot?.at.index ?? 0);
+    if (entry.kind === 'command' && isAfterSnapshot) stateStore.apply(entry.data, entry.index);
   }
   return stateStore;
 }

@@ -9,7 +9,7 @@ import { loadKey } from '../mesh/key-file.ts';
 import { renameDurably, syncDirectory } from '../os/durable-file.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { type Backup, type BackupSummary, readBackup, summaryOf } from './backup-file.ts';
-import { foundAnew } from './found-anew.ts';
+import { foundNewCluster } from './new-cluster.ts';
 import { RecoveryError, type RecoveryPorts } from './recover.ts';
 
 export interface Restored extends BackupSummary {
@@ -18,9 +18,9 @@ export interface Restored extends BackupSummary {
 }
 
 /** The staging directory inside the data directory. */
-const DRAFT = 'restore.new';
+const STAGING_DIRECTORY = 'restore.new';
 /** Exists on a new file system, so it does not count as content. */
-const OF_NOBODY = 'lost+found';
+const LOST_AND_FOUND = 'lost+found';
 /** The order in which the parts are moved into place. No node starts while the mark exists and the log does not. */
 const PARTS = ['log.mark', 'blobs', 'peer-key', 'log'] as const;
 
@@ -32,20 +32,20 @@ export async function restore(
   await assertEmpty(dataDir);
   // Verify the whole backup before writing anything.
   await readBackup(createReadStream(file));
-  const draft = join(dataDir, DRAFT);
-  const blobs = join(draft, 'blobs');
-  await rm(draft, { recursive: true, force: true });
+  const staging = join(dataDir, STAGING_DIRECTORY);
+  const blobs = join(staging, 'blobs');
+  await rm(staging, { recursive: true, force: true });
   await makeDirectory(blobs);
   try {
     const backup = await readBackup(createReadStream(file), (sha256, content) =>
       writeFile(join(blobs, sha256), content, { mode: 0o400, flush: true }),
     );
     await syncDirectory(blobs);
-    const founder = await writeLog(backup, draft, ports);
-    for (const part of PARTS) await renameDurably(join(draft, part), join(dataDir, part));
+    const founder = await writeLog(backup, staging, ports);
+    for (const part of PARTS) await renameDurably(join(staging, part), join(dataDir, part));
     return { ...summaryOf(backup), ...founder };
   } finally {
-    await rm(draft, { recursive: true, force: true });
+    await rm(staging, { recursive: true, force: true });
   }
 }
 
@@ -54,7 +54,7 @@ async function assertEmpty(dataDir: string): Promise<void> {
     if (error.code === 'ENOENT') return [];
     throw error;
   });
-  const found = names.find((name) => name !== DRAFT && name !== OF_NOBODY);
+  const found = names.find((name) => name !== STAGING_DIRECTORY && name !== LOST_AND_FOUND);
   if (found === undefined) return;
   throw new RecoveryError(
     `${dataDir} is not empty (it contains ${found}): choose another directory with --data-dir, or move its contents away`,
@@ -81,6 +81,6 @@ async function writeLog(
   const hardState = { term, votedFor: node, commitIndex: index };
   await store.begin({ image: { at, chunks: chunks.length, bytes }, base: at, hardState });
   const founding = { node, clusterId, newClusterId, lastIndex: index, removed: stateStore.members() };
-  await foundAnew(store, { ...founding, term: term + 1, action: 'restore' }, ports.clock.nowMs());
+  await foundNewCluster(store, { ...founding, term: term + 1, action: 'restore' }, ports.clock.nowMs());
   return { node, newClusterId };
 }

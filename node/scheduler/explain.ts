@@ -1,7 +1,7 @@
 /** Records, as reason codes, why a demand got its node and what ruled out the others. */
 import { type Explanation, MAX_EXPLAINED_NODES } from '../../protocols/schema/explanation.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { costOn, type DomainOffer, isFit } from './capacity/offers.ts';
+import { costOn, type DomainOffer, fitsNow } from './capacity/offers.ts';
 import type { Step } from './plan.ts';
 
 /** The codes that come from the planner rather than from a plugin. */
@@ -42,6 +42,6 @@ function reasonAgainst(domains: readonly DomainOffer[], step: Step): string {
     if (!(step.isOvercommitted && plugin.kind === 'ways') && none(test)) return plugin.code;
   for (const { plugin, test } of step.scores)
     if (none((domain) => test(domain) <= test(chosen))) return plugin.code;
-  if (none((domain) => isFit(domain, demand))) return 'fewer-ways';
+  if (none((domain) => fitsNow(domain, demand))) return 'fewer-ways';
   return none((domain) => domain.freeWays - costOn(domain, demand) <= chosen.freeWays) ? 'looser-fit' : 'tie';
 }

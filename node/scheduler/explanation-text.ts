@@ -50,18 +50,18 @@ export function describeWait(
   const { requires = [], needs } = demand;
   if (nearest === null) {
     const which = requires.length === 0 ? 'that it may use' : `with the label ${requires.join(' and ')}`;
-    const rich = needs === undefined ? '' : ` and could give it ${formatNeeds(needs)}`;
-    return `no node ${which} accepts runs now${rich}`;
+    const resourceClause = needs === undefined ? '' : ` and could give it ${formatNeeds(needs)}`;
+    return `no node ${which} accepts runs now${resourceClause}`;
   }
   const { node, domain, freeWays } = nearest;
   const least = waysOn(nearest, rangeOn(nearest, demand).least);
-  const wish = isAlone(demand)
+  const needText = isAlone(demand)
     ? 'needs a whole LLC domain'
     : `needs ${least} ways and ${formatNeeds({ ...needs, cpus: reservedCpus(demand) })}`;
   const where = `LLC domain ${domain} of ${nameOf(node)}`;
   const memory =
     needs?.memoryBytes === undefined ? '' : ` and ${formatBytes(room.freeBytes(node))} of memory`;
-  return `it ${wish}; the closest match, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
+  return `it ${needText}; the closest match, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
 }
 
 /** Completes "it needs …". */

@@ -3,7 +3,7 @@
 import type { Placement } from '../state/lent-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import { type Demand, demandOf, type Queued } from './demand.ts';
-import { keptKey } from './filters/basic.ts';
+import { reservationKey } from './filters/basic.ts';
 import { overcommit } from './overcommit.ts';
 import { select } from './select.ts';
 import {
@@ -38,7 +38,7 @@ export interface Step<T extends Queued = Queued> {
 }
 
 /** One more domain may be kept for starving demands per this many domains. */
-const DOMAINS_PER_KEPT = 16;
+const DOMAINS_PER_RESERVATION = 16;
 
 /**
  * Yields each entry that starts, in queue order, and subtracts it from `offers`. Entries that fit overtake one that does
@@ -53,11 +53,11 @@ export function* planQueue<T extends Queued>(
   kept: Set<string>,
   starvingBeforeMs: number,
 ): Generator<Step<T>, void> {
-  const mostKept = 1 + Math.floor(offers.size / DOMAINS_PER_KEPT);
+  const maxReserved = 1 + Math.floor(offers.size / DOMAINS_PER_RESERVATION);
   const entries = queue[Symbol.iterator]();
   let verdict: Unschedulable = false;
   try {
-    while (offers.hasRoom) {
+    while (offers.hasCapacity) {
       const next: IteratorResult<T> = entries.next(verdict);
       if (next.done) return;
       const run = next.value;
@@ -70,7 +70,7 @@ export function* planQueue<T extends Queued>(
       const found = fit ?? overcommit(demand, offers, accepts, scores);
       const placement = found && demand.measured ? { ...found, cpus: demand.measured.cpus } : found;
       if (placement !== null) {
-        offers.lend(demand, placement);
+        offers.allocate(demand, placement);
         verdict = false;
         yield { run, placement, demand, offers, filters, scores, isOvercommitted: fit === null };
         continue;
@@ -78,10 +78,10 @@ export function* planQueue<T extends Queued>(
       // Another demand may accept the nodes that this one avoids.
       verdict = !filters.some(isSelective) || (softKey(demand, strict) ?? false);
       if (demand.createdAtMs > starvingBeforeMs) continue;
-      if (demand.pinnedTo === null && kept.size >= mostKept) continue;
+      if (demand.pinnedTo === null && kept.size >= maxReserved) continue;
       const nearest = offers.nearest(demand, passing(filters, 'static', 'soft', 'gate'));
       if (nearest === null) continue;
-      kept.add(keptKey(demand, nearest));
+      kept.add(reservationKey(demand, nearest));
       // Equivalent demands may be starving too.
       verdict = false;
     }

@@ -48,7 +48,7 @@ export interface Replay {
   /** Number of runs that were never placed. */
   readonly unplaced: number;
   /** Time from the first arrival to the last completion. */
-  readonly lastsMs: number;
+  readonly makespanMs: number;
   /** Mean fraction of all ways that was allocated during that time. */
   readonly waysInUse: number;
 }
@@ -85,7 +85,7 @@ export function replay(
     shares.release(run.spec.id);
     limits.release(run.spec.id);
     scheduler.unreserve(run.spec.id);
-    offers.return(run.spec, placement);
+    offers.release(run.spec, placement);
     wayMs += placement.ways * tookMs;
   };
   const start = (): void => {
@@ -104,28 +104,28 @@ export function replay(
 
   let next = 0;
   for (;;) {
-    const comesAtMs = past[next]?.run.spec.createdAtMs ?? Number.POSITIVE_INFINITY;
+    const nextArrivalMs = past[next]?.run.spec.createdAtMs ?? Number.POSITIVE_INFINITY;
     const first = endings.first;
     if (first === undefined && next >= past.length) break;
-    if (first !== undefined && first.atMs <= comesAtMs) {
+    if (first !== undefined && first.atMs <= nextArrivalMs) {
       nowMs = Math.max(nowMs, first.atMs);
       endings.remove(first);
       end(first);
     } else {
-      nowMs = Math.max(nowMs, comesAtMs);
-      const come = past[next++];
-      if (come !== undefined) waiting.put({ ...come.run, spec: POLICIES[policy](come.run.spec) });
+      nowMs = Math.max(nowMs, nextArrivalMs);
+      const arrival = past[next++];
+      if (arrival !== undefined) waiting.put({ ...arrival.run, spec: POLICIES[policy](arrival.run.spec) });
     }
     start();
   }
   const waitsMs = [...tenantWaitsMs.values()].flat();
-  const lastsMs = nowMs - beganAtMs;
+  const makespanMs = nowMs - beganAtMs;
   const allWays = domains.reduce((sum, { ways }) => sum + ways, 0);
   return {
     waitsMs: waitsMs.sort((left, right) => left - right),
     tenantWaitsMs,
     unplaced: past.length - waitsMs.length,
-    lastsMs,
-    waysInUse: lastsMs === 0 || allWays === 0 ? 0 : Math.min(1, wayMs / (lastsMs * allWays)),
+    makespanMs,
+    waysInUse: makespanMs === 0 || allWays === 0 ? 0 : Math.min(1, wayMs / (makespanMs * allWays)),
   };
 }

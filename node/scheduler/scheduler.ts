@@ -64,7 +64,7 @@ export class Scheduler implements Reserver {
   }
 
   /** Why a demand has no place, and whether it will have one once other work has finished. */
-  whyNot(unsized: Demand): { readonly why: string; readonly hasChance: boolean } {
+  explainUnplaced(unsized: Demand): { readonly why: string; readonly mayFitLater: boolean } {
     const demand = this.#stack.sized(unsized);
     const offers = this.#cluster.offers();
     const filters = relax(this.#stack.filters(demand), offers);
@@ -73,7 +73,7 @@ export class Scheduler implements Reserver {
       plugin.waitText && nearest && !test(nearest) ? plugin.waitText : [],
     );
     const why = [describeWait(demand, nearest, this.#nameOf, this.#resources), ...more].join('; ');
-    return { why, hasChance: nearest !== null };
+    return { why, mayFitLater: nearest !== null };
   }
 
   /** The emptiest domain that could hold the demand if nothing else ran there. Soft filters are never relaxed here. */

@@ -31,7 +31,7 @@ export function select(
   if (isIdeal(lowest)) return placement;
   const isAsGood: Accepts = (domain) => compare(domain, exact, least) <= 0 && accepts(domain);
   let best: DomainOffer | null = null;
-  for (const domain of offers.roomiest(demand, SAMPLE, isAsGood))
+  for (const domain of offers.mostFree(demand, SAMPLE, isAsGood))
     if (compare(domain, sampled, lowest) < 0) [best, lowest] = [domain, costsOn(domain, sampled)];
   return best === null ? placement : offers.place({ ...demand, pinnedTo: best });
 }

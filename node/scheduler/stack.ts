@@ -17,7 +17,7 @@ export interface Ranking {
 
 type Created<P, Test> = PluginInstance<Test> & { readonly plugin: P };
 
-const NOTHING_KEPT: Kept = new Set();
+const NO_RESERVATIONS: Kept = new Set();
 const isScore = (plugin: Filter | Score): plugin is Score =>
   plugin.kind === 'exact' || plugin.kind === 'sampled';
 const FILTERS = PLUGINS.filter((plugin): plugin is Filter => !isScore(plugin));
@@ -47,18 +47,18 @@ export class Stack {
   }
 
   /** The filters that apply to a demand, including every soft one. */
-  filters(demand: Demand, kept = NOTHING_KEPT): readonly Check[] {
+  filters(demand: Demand, kept = NO_RESERVATIONS): readonly Check[] {
     return prepared(this.#filters, demand, kept);
   }
 
   /** Prepares only the static filters, so a soft filter may call it. */
   static(demand: Demand): Accepts {
     const filters = this.#filters.filter(({ plugin }) => plugin.kind === 'static');
-    return passing(prepared(filters, demand, NOTHING_KEPT), 'static');
+    return passing(prepared(filters, demand, NO_RESERVATIONS), 'static');
   }
 
   scores(demand: Demand): readonly Ranking[] {
-    return prepared(this.#scores, demand, NOTHING_KEPT);
+    return prepared(this.#scores, demand, NO_RESERVATIONS);
   }
 }
 

@@ -40,7 +40,7 @@ export interface ClusterView {
   readonly credit?: (id: NodeId) => number;
   readonly measurements?: Measurements;
   readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
-  readonly poison?: Pick<PoisonRunDetector, 'keptFrom'>;
+  readonly poison?: Pick<PoisonRunDetector, 'excludedNodes'>;
 }
 
 export interface PluginContext extends ClusterView {

@@ -78,7 +78,7 @@ async function openPartitions(
   folder: string,
 ): Promise<ChosenPartitions> {
   const found = await detectResctrl();
-  if (found.kind === 'usable' && new GroupNames(NODE_ID).hasKin(await readdir(found.root)))
+  if (found.kind === 'usable' && new GroupNames(NODE_ID).hasSiblingNode(await readdir(found.root)))
     throw new SelftestError(`an fsched node holds partitions in ${found.root}; drain or stop it first`);
   const files = { noteFile: join(folder, 'resctrl-root'), emulatorFile: join(folder, 'resctrl-emulated') };
   const topology = await discoverTopology({ geometry });

@@ -34,7 +34,7 @@ export function openBackup(dependencies: BackupDependencies): Readable {
   };
   // The blob names and the snapshot both reflect this moment, however late they are read.
   const names = withArchived(keeper.named(), stateStore.archive.segments, keeper);
-  const content = writeBackup(head, inTurns(stateStore.snapshot()), filesOf(names, dependencies));
+  const content = writeBackup(head, yieldBetween(stateStore.snapshot()), filesOf(names, dependencies));
   const backup = Readable.from(content);
   // Log the cause, because the client sees only a truncated stream.
   backup.on('error', (err) => logger.error({ err }, 'backup failed'));
@@ -42,7 +42,7 @@ export function openBackup(dependencies: BackupDependencies): Readable {
 }
 
 /** Yields to the event loop between chunks, because each takes several milliseconds to produce. */
-async function* inTurns(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* yieldBetween(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) {
     yield chunk;
     await nextTurn();

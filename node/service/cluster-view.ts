@@ -4,7 +4,7 @@ import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../protocols/schema/views.ts';
-import { OBJECTIONS } from '../consensus/objections.ts';
+import { VIOLATIONS } from '../consensus/protocol-violations.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { NodeStatusCache } from '../membership/node-status-cache.ts';
@@ -16,17 +16,17 @@ import type { ApplyResult } from '../state/types.ts';
 import { holdersByNode, sumReservations } from './reservations.ts';
 
 /** A member is shown as unresponsive this much earlier than the scheduler treats it as such. */
-const SOONER_MS = 1_500;
+const EARLY_WARNING_MS = 1_500;
 /** Smaller clock differences are ignored. Gossip latency can account for part of a difference. */
 export const SKEW_MS = 5_000;
 /** How long a protocol violation or a duplicate peer id stays in the health report. */
-const DISTRUST_MS = 600_000;
+const VIOLATION_REPORT_MS = 600_000;
 
 export interface ClusterViewDependencies {
-  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'objections'>;
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'violations'>;
   readonly stateStore: StateStore;
   readonly statusCache: NodeStatusCache;
-  readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins'>;
+  readonly mesh: Pick<Mesh, 'id' | 'peers' | 'duplicatePeers'>;
   readonly clusterId: () => string | null;
   readonly clock: Clock;
 }
@@ -53,9 +53,9 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
   }));
   const reasons = [
     ...healthReasons(status, members),
-    ...twinReasons(members, dependencies),
+    ...duplicatePeerReasons(members, dependencies),
     ...clockReasons(members, dependencies),
-    ...distrust(members, dependencies),
+    ...violationReasons(members, dependencies),
   ];
   return {
     clusterId: clusterId(),
@@ -75,10 +75,10 @@ function viewMember(
   dependencies: ClusterViewDependencies,
 ): MemberView {
   const { statusCache, mesh, clock, stateStore } = dependencies;
-  const aliveMs = silenceMs(stateStore.members().length) - SOONER_MS;
-  const heard = statusCache.get(member.id);
+  const aliveMs = silenceMs(stateStore.members().length) - EARLY_WARNING_MS;
+  const received = statusCache.get(member.id);
   const peer = mesh.peers().find(({ id }) => id === member.id);
-  const lastHeardAtMs = Math.max(heard?.heardAtMs ?? -1, peer?.lastHeardAtMs ?? -1);
+  const lastHeardAtMs = Math.max(received?.receivedAtMs ?? -1, peer?.lastHeardAtMs ?? -1);
   const lastHeardMs = lastHeardAtMs < 0 ? null : Math.max(0, clock.monotonicMs() - lastHeardAtMs);
   const isSelf = member.id === mesh.id;
   const isVoter = status.configuration.voters.includes(member.id);
@@ -93,7 +93,7 @@ function viewMember(
     host: hostOf(addresses[0] ?? '') || 'unknown',
     alive: isSelf || (peer?.connected === true && lastHeardMs !== null && lastHeardMs < aliveMs),
     lastHeardMs: isSelf ? 0 : lastHeardMs,
-    capacity: heard ? viewCapacity(heard.notice) : null,
+    capacity: received ? viewCapacity(received.notice) : null,
   };
 }
 
@@ -105,8 +105,8 @@ function lagOf(id: string, { id: self, role, lastIndex, progress }: ConsensusSta
 }
 
 function viewCapacity(notice: CapacityNotice): CapacityView {
-  const { node: _, name: __, sequence: ___, startedAtMs: ____, atMs: _____, ...told } = notice;
-  const { domains, runs, ...machine } = told;
+  const { node: _, name: __, sequence: ___, startedAtMs: ____, atMs: _____, ...offsets } = notice;
+  const { domains, runs, ...machine } = offsets;
   return {
     ...machine,
     domains: domains.map((domain) => ({ ...domain, runs: runs.filter((run) => run.domain === domain.id) })),
@@ -136,12 +136,12 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
 }
 
 /** Reports members that recently ran as two processes. */
-function twinReasons(
+function duplicatePeerReasons(
   members: readonly MemberView[],
   { mesh, clock }: Pick<ClusterViewDependencies, 'mesh' | 'clock'>,
 ): string[] {
-  const since = clock.monotonicMs() - DISTRUST_MS;
-  return mesh.twins().flatMap(({ id, kept, refused, lastAtMs }) => {
+  const since = clock.monotonicMs() - VIOLATION_REPORT_MS;
+  return mesh.duplicatePeers().flatMap(({ id, kept, refused, lastAtMs }) => {
     if (lastAtMs < since) return [];
     const name = members.find(({ member }) => member.id === id)?.member.name ?? id;
     return [
@@ -155,30 +155,30 @@ function clockReasons(
   members: readonly MemberView[],
   { statusCache }: Pick<ClusterViewDependencies, 'statusCache'>,
 ): string[] {
-  const told = members.flatMap((each) => {
+  const offsets = members.flatMap((each) => {
     const aheadMs = each.alive ? (statusCache.get(each.member.id)?.aheadMs ?? null) : null;
     return aheadMs === null ? [] : [{ ...each, aheadMs }];
   });
-  const sorted = told.map(({ aheadMs }) => aheadMs).toSorted((a, b) => a - b);
-  const usual = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
-  return told.flatMap(({ member, host, aheadMs }) => {
-    const seconds = Math.round((aheadMs - usual) / 1000);
-    if (Math.abs(aheadMs - usual) < SKEW_MS) return [];
-    const how = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'}`;
+  const sorted = offsets.map(({ aheadMs }) => aheadMs).toSorted((a, b) => a - b);
+  const median = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
+  return offsets.flatMap(({ member, host, aheadMs }) => {
+    const seconds = Math.round((aheadMs - median) / 1000);
+    if (Math.abs(aheadMs - median) < SKEW_MS) return [];
+    const offsetText = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'}`;
     return [
-      `${member.name} (${host}): its clock is ${how} that of the others: synchronize it, for example with chrony`,
+      `${member.name} (${host}): its clock is ${offsetText} that of the others: synchronize it, for example with chrony`,
     ];
   });
 }
 
 /** Reports members that recently sent Raft messages that no correct member would send. */
-function distrust(
+function violationReasons(
   members: readonly MemberView[],
   { consensus, clock }: Pick<ClusterViewDependencies, 'consensus' | 'clock'>,
 ): string[] {
-  const since = clock.monotonicMs() - DISTRUST_MS;
-  return consensus.objections().flatMap(({ peer, objection, lastAtMs }) => {
-    const { severity, says } = OBJECTIONS[objection];
+  const since = clock.monotonicMs() - VIOLATION_REPORT_MS;
+  return consensus.violations().flatMap(({ peer, violation, lastAtMs }) => {
+    const { severity, says } = VIOLATIONS[violation];
     if (severity !== 'error' || lastAtMs < since) return [];
     const name = members.find(({ member }) => member.id === peer)?.member.name ?? peer;
     return [`${name} ${says}: examine it, or remove it with: fsched workers remove ${peer}`];

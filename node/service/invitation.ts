@@ -22,7 +22,7 @@ export interface InvitationDependencies {
 export const SILENCE_MS = 3250;
 
 /** Failures that are reported to the caller. All others look alike, so that callers cannot scan the node's network. */
-const TOLD: ReadonlySet<JoinFailure['code']> = new Set([
+const REPORTED_FAILURES: ReadonlySet<JoinFailure['code']> = new Set([
   'WRONG_TOKEN',
   'BANNED',
   'REVOKED',
@@ -49,7 +49,7 @@ export async function invite(host: string, dependencies: InvitationDependencies)
     logger.info({ target: host, code, reason: message }, 'invitation failed');
     if (code === 'SELF') return fail({ code: 'CONFLICT', message: `${host} is this node itself` });
     if (code === 'FORBIDDEN') return fail({ code: 'BAD_REQUEST', message });
-    if (TOLD.has(code)) return unresponsive(host, message);
+    if (REPORTED_FAILURES.has(code)) return unresponsive(host, message);
     await pause(clock, begunAtMs + SILENCE_MS - clock.monotonicMs());
     const advice = 'check the address, the firewall, and that a node runs there and listens beyond loopback';
     return unresponsive(host, `no node responded; ${advice} (the master's log has details)`);

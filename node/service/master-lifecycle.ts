@@ -23,17 +23,17 @@ export interface MasterLifecycleDependencies {
 
 export class MasterLifecycle {
   readonly #deps: MasterLifecycleDependencies;
-  #seated: { readonly master: Master; readonly term: number } | null = null;
+  #active: { readonly master: Master; readonly term: number } | null = null;
   #known: { readonly leader: string | null; readonly term: number } = { leader: null, term: 0 };
   #unsubscribe: Cancel | null = null;
-  #giveUp: Cancel | null = null;
+  #cancelLeaderlessTimer: Cancel | null = null;
 
   constructor(dependencies: MasterLifecycleDependencies) {
     this.#deps = dependencies;
   }
 
   get master(): Master | null {
-    return this.#seated?.master ?? null;
+    return this.#active?.master ?? null;
   }
 
   start(): void {
@@ -43,8 +43,8 @@ export class MasterLifecycle {
 
   stop(): void {
     this.#unsubscribe?.();
-    this.#giveUp?.();
-    this.#leave();
+    this.#cancelLeaderlessTimer?.();
+    this.#stopMaster();
   }
 
   #follow(status: ConsensusStatus): void {
@@ -57,32 +57,32 @@ export class MasterLifecycle {
       this.#watchLeaderless(status);
     }
     const leads = status.role === 'leader' && status.ready;
-    if (this.#seated && (!leads || this.#seated.term !== status.term)) this.#leave();
-    if (leads && !this.#seated) this.#take(status.term);
+    if (this.#active && (!leads || this.#active.term !== status.term)) this.#stopMaster();
+    if (leads && !this.#active) this.#take(status.term);
   }
 
   #take(term: number): void {
     const master = this.#deps.create();
-    this.#seated = { master, term };
+    this.#active = { master, term };
     this.#deps.logger.info({ term }, 'this node is master');
     master.start();
     this.#deps.onChange();
   }
 
-  #leave(): void {
-    if (!this.#seated) return;
-    const { master, term } = this.#seated;
-    this.#seated = null;
+  #stopMaster(): void {
+    if (!this.#active) return;
+    const { master, term } = this.#active;
+    this.#active = null;
     master.stop();
     this.#deps.logger.info({ term }, 'this node is no longer master');
     this.#deps.onChange();
   }
 
   #watchLeaderless(status: ConsensusStatus): void {
-    this.#giveUp?.();
-    this.#giveUp = null;
+    this.#cancelLeaderlessTimer?.();
+    this.#cancelLeaderlessTimer = null;
     if (status.leader !== null) return;
-    this.#giveUp = this.#deps.clock.after(LEADERLESS_MS, () =>
+    this.#cancelLeaderlessTimer = this.#deps.clock.after(LEADERLESS_MS, () =>
       this.#deps.watch.abandon({
         code: 'NO_MASTER',
         message:

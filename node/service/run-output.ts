@@ -68,7 +68,7 @@ export class RunOutput {
           yield Object.assign(rest.subarray(offset), { attempt, position: offset });
         return;
       }
-      const bytes = await this.#sofar(run, stream, offset);
+      const bytes = await this.#readLive(run, stream, offset);
       if (bytes.byteLength > 0) yield Object.assign(bytes.subarray(), { attempt, position: offset });
       offset += bytes.byteLength;
       if (bytes.byteLength === 0) {
@@ -78,7 +78,7 @@ export class RunOutput {
     }
   }
 
-  async #sofar(run: Run, stream: 'stdout' | 'stderr', offset: number): Promise<Uint8Array> {
+  async #readLive(run: Run, stream: 'stdout' | 'stderr', offset: number): Promise<Uint8Array> {
     const { assignment } = run;
     if (!assignment) return new Uint8Array();
     const request = {

@@ -21,9 +21,9 @@ import { faultOf } from '../state/tokens.ts';
 /**
  * How long to wait for an unknown token. One that was just created on another node arrives within a few heartbeats.
  */
-const UNHEARD_MS = 500;
+const REPLICATION_WAIT_MS = 500;
 /** Maximum waiting requests. The rate limit prevents a single address from reaching it. */
-const MOST_WAITING = 256;
+const MAX_WAITING = 256;
 
 export interface TokenAuthenticatorOptions {
   readonly self: NodeId;
@@ -42,7 +42,7 @@ export interface TokenAuthenticatorDependencies {
 /** Returns null if this node does not know the credential yet. */
 type LookUp<T> = () => Outcome<T, BearerFault> | null;
 
-interface Shown {
+interface PresentedToken {
   readonly id: string;
   /** The token's hash. It is safe to use as a lookup key: timing that leaks a hash does not reveal the token. */
   readonly sha256: string;
@@ -77,8 +77,8 @@ export class TokenAuthenticator {
 
   bearer: RestBackend['bearer'] = async (token, mayWait) => {
     const sha256 = apiTokenHash(token);
-    const shown = { id: this.#ids.memo(sha256, { context: token }), sha256 };
-    return this.#decide(() => this.#lookUp(shown), mayWait);
+    const presented = { id: this.#ids.memo(sha256, { context: token }), sha256 };
+    return this.#decide(() => this.#lookUp(presented), mayWait);
   };
 
   accessKey: RestBackend['accessKey'] = async (accessKeyId, mayWait) => {
@@ -102,8 +102,8 @@ export class TokenAuthenticator {
     if (!this.#deps.mayLag()) return fail('UNKNOWN_TOKEN');
     await mayWait();
     // Not UNKNOWN_TOKEN, which would make a client with a valid token conclude that it is invalid.
-    if (this.#waiting.size >= MOST_WAITING) return fail('UNDECIDED');
-    return (await this.#awaitNews(lookUp)) ?? fail('UNKNOWN_TOKEN');
+    if (this.#waiting.size >= MAX_WAITING) return fail('UNDECIDED');
+    return (await this.#awaitReplication(lookUp)) ?? fail('UNKNOWN_TOKEN');
   }
 
   /** The principal for requests that a node makes without a token for callers it trusts. Null for a non-member. */
@@ -124,19 +124,19 @@ export class TokenAuthenticator {
     return succeed({ scope, tokenId: id, who: name, trusted: false, tenant });
   }
 
-  #lookUp(shown: Shown): Outcome<Principal, BearerFault> | null {
-    const token = this.#deps.stateStore.tokens.api(shown.id);
-    if (token?.sha256 === shown.sha256) return this.#principalOf(token);
-    if (timingSafeEqual(Buffer.from(shown.sha256), Buffer.from(this.#options.apiToken))) {
+  #lookUp(presented: PresentedToken): Outcome<Principal, BearerFault> | null {
+    const token = this.#deps.stateStore.tokens.api(presented.id);
+    if (token?.sha256 === presented.sha256) return this.#principalOf(token);
+    if (timingSafeEqual(Buffer.from(presented.sha256), Buffer.from(this.#options.apiToken))) {
       const own = this.nodePrincipal(null);
-      if (own !== null) return succeed({ ...own, tokenId: shown.id });
+      if (own !== null) return succeed({ ...own, tokenId: presented.id });
     }
-    const owners = this.#ownersOf(shown.sha256);
+    const owners = this.#ownersOf(presented.sha256);
     const owner = owners.find(({ mayVote }) => mayVote) ?? owners[0];
     if (owner === undefined) return null;
     return succeed({
       scope: scopeOf(owner),
-      tokenId: shown.id,
+      tokenId: presented.id,
       who: `node ${owner.name}`,
       trusted: false,
       tenant: null,
@@ -148,13 +148,13 @@ export class TokenAuthenticator {
     return this.#owners.get(sha256) ?? [];
   }
 
-  async #awaitNews<T>(lookUp: LookUp<T>): Promise<Outcome<T, BearerFault> | null> {
-    const heard = new AbortController();
+  async #awaitReplication<T>(lookUp: LookUp<T>): Promise<Outcome<T, BearerFault> | null> {
+    const arrived = new AbortController();
     const look = (): void => {
-      if (lookUp() !== null) heard.abort();
+      if (lookUp() !== null) arrived.abort();
     };
     this.#waiting.add(look);
-    await pause(this.#deps.clock, UNHEARD_MS, heard.signal);
+    await pause(this.#deps.clock, REPLICATION_WAIT_MS, arrived.signal);
     this.#waiting.delete(look);
     return lookUp();
   }

@@ -45,7 +45,7 @@ export const isAlone = ({ measure }: Pick<RunSpec, 'measure'>): boolean =>
 export const isSharing = ({ sensitive }: { readonly sensitive?: boolean }): boolean => sensitive === false;
 
 /** The totals that are allocated on one domain. */
-export interface Lent {
+export interface Allocated {
   readonly runs: number;
   readonly cpus: number;
   /** The ways of the runs outside the shared pool. */
@@ -59,7 +59,7 @@ export interface Lent {
   readonly alone: number;
 }
 
-export const NOTHING_LENT: Lent = {
+export const NOTHING_ALLOCATED: Allocated = {
   runs: 0,
   cpus: 0,
   ways: 0,
@@ -68,10 +68,10 @@ export const NOTHING_LENT: Lent = {
   yieldingWays: 0,
   alone: 0,
 };
-const NOWHERE: ReadonlyMap<number, Lent> = new Map();
+const NOWHERE: ReadonlyMap<number, Allocated> = new Map();
 
 export class LentWays {
-  readonly #byNode = new Map<NodeId, Map<number, Lent>>();
+  readonly #byNode = new Map<NodeId, Map<number, Allocated>>();
   readonly #laneSizes = new Map<string, number>();
 
   constructor(holders: Iterable<Holder> = []) {
@@ -92,7 +92,7 @@ export class LentWays {
   }
 
   /** The allocations by domain. Domains without a run are omitted. */
-  on(node: NodeId): ReadonlyMap<number, Lent> {
+  on(node: NodeId): ReadonlyMap<number, Allocated> {
     return this.#byNode.get(node) ?? NOWHERE;
   }
 
@@ -113,8 +113,8 @@ export class LentWays {
     const { node, domain, ways, yields, alone, lane, cpus = 1 } = holder;
     if (lane !== undefined && !this.#countInLane(lane, by)) return;
     const shares = isSharing(holder);
-    const domains = this.#byNode.get(node) ?? new Map<number, Lent>();
-    const known = domains.get(domain) ?? NOTHING_LENT;
+    const domains = this.#byNode.get(node) ?? new Map<number, Allocated>();
+    const known = domains.get(domain) ?? NOTHING_ALLOCATED;
     const lent = {
       runs: known.runs + by,
       cpus: roundCpus(known.cpus + by * cpus),

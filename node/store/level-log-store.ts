@@ -12,8 +12,8 @@ import { BASE_LEVEL, SUPPORTED_LEVEL, upgradeAdvice } from '../../protocols/sche
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
 import {
-  type Beginning,
   INITIAL_HARD_STATE,
+  type LogStart,
   type LogStore,
   LogStoreError,
   type LogWrite,
@@ -234,7 +234,7 @@ class LevelLogStore implements LogStore {
     );
   }
 
-  async begin({ image, base, hardState }: Beginning): Promise<void> {
+  async begin({ image, base, hardState }: LogStart): Promise<void> {
     await this.#inTurn(async () => {
       const isHeld = base.index <= this.#head.lastIndex && (await this.#termAt(base.index)) === base.term;
       const next: Base = { base, image, check: isHeld ? await this.#checkAt(base.index) : 0 };

@@ -15,7 +15,7 @@ import {
   encodeEntry,
   encodeHardState,
 } from '../consensus/codec.ts';
-import type { Image } from '../consensus/log-store.ts';
+import type { Snapshot } from '../consensus/log-store.ts';
 import type { Checkpoint, Entry, HardState } from '../consensus/types.ts';
 
 const CHECK_BYTES = 4;
@@ -75,7 +75,7 @@ export function unseal(record: Uint8Array): Uint8Array {
 
 export function encodeHead({ sequence, lastIndex, lastCheck, hardState }: Head): Uint8Array {
   const writer = new ByteWriter();
-  for (const number of [sequence, lastIndex, lastCheck]) writer.whole(number);
+  for (const number of [sequence, lastIndex, lastCheck]) writer.varint(number);
   writer.block(encodeHardState(hardState));
   return seal(writer.finish());
 }
@@ -83,7 +83,7 @@ export function encodeHead({ sequence, lastIndex, lastCheck, hardState }: Head):
 /** @throws MalformedError */
 export function decodeHead(record: Uint8Array): Head {
   const reader = new ByteReader(unseal(record));
-  const [sequence, lastIndex, lastCheck] = [reader.whole(), reader.whole(), reader.whole()];
+  const [sequence, lastIndex, lastCheck] = [reader.varint(), reader.varint(), reader.varint()];
   const hardState = decodeHardState(reader.block());
   reader.end();
   if (!hardState.ok) throw new MalformedError(hardState.error.message);
@@ -96,15 +96,15 @@ export interface Base {
   /** Checksum of the entry at `base`, or 0 if this log never contained it. */
   readonly check: number;
   /** The snapshot that replaces the compacted entries. Null if the log has not been compacted. */
-  readonly image: Image | null;
+  readonly image: Snapshot | null;
 }
 
 export function encodeBase({ base, check, image }: Base): Uint8Array {
   const writer = new ByteWriter();
-  writer.whole(check);
+  writer.varint(check);
   writer.block(encodeCheckpoint(base));
-  writer.whole(image?.chunks ?? 0);
-  writer.whole(image?.bytes ?? 0);
+  writer.varint(image?.chunks ?? 0);
+  writer.varint(image?.bytes ?? 0);
   writer.block(image === null ? new Uint8Array() : encodeCheckpoint(image.at));
   return seal(writer.finish());
 }
@@ -112,8 +112,8 @@ export function encodeBase({ base, check, image }: Base): Uint8Array {
 /** @throws MalformedError */
 export function decodeBase(record: Uint8Array): Base {
   const reader = new ByteReader(unseal(record));
-  const [check, base] = [reader.whole(), checkpointOf(reader.block())];
-  const [chunks, bytes, at] = [reader.whole(), reader.whole(), reader.block()];
+  const [check, base] = [reader.varint(), checkpointOf(reader.block())];
+  const [chunks, bytes, at] = [reader.varint(), reader.varint(), reader.block()];
   reader.end();
   return { check, base, image: at.length === 0 ? null : { at: checkpointOf(at), chunks, bytes } };
 }

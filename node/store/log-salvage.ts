@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises';
 import { Level } from 'level';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
-import { type Image, LogStoreError } from '../consensus/log-store.ts';
+import { LogStoreError, type Snapshot } from '../consensus/log-store.ts';
 import type { HardState, NodeId } from '../consensus/types.ts';
 import { openLevelLogStore } from './level-log-store.ts';
 import { damaged, openFailure } from './log-errors.ts';
@@ -137,7 +137,7 @@ async function cutOff(database: Database): Promise<Rest> {
   return { lastIndex: image.at.index, lastCheck: 0, voters: image.at.configuration.configuration.voters };
 }
 
-async function holdsImage(database: Database, image: Image | null): Promise<boolean> {
+async function holdsImage(database: Database, image: Snapshot | null): Promise<boolean> {
   for (let number = 0; number < (image?.chunks ?? 0); number += 1) {
     const key = imageKey(image?.at.index ?? 0, number);
     if ((await read<Uint8Array | null>(database, key, unseal, null)) === null) return false;

@@ -8,7 +8,7 @@
  * This is safe because a batch of puts and deletes is idempotent.
  */
 import {
-  type Beginning,
+  type LogStart,
   type LogStore,
   LogStoreError,
   type LogWrite,
@@ -18,7 +18,7 @@ import { Mutex } from '../lib/mutex.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 
-export interface PatientLogStoreDependencies {
+export interface RetryingLogStoreDependencies {
   readonly open: () => Promise<LogStore>;
   /** Called after each attempt that found the disk full, so that the runs that fill it can be stopped. */
   readonly onFull: () => void;
@@ -36,7 +36,7 @@ const TRIES_BEFORE_ROOM_IS_MADE = 3;
 
 /** Waits while the disk is too full to open the store. @throws LogStoreError with any code except FULL */
 export async function openPatientLogStore(
-  dependencies: PatientLogStoreDependencies,
+  dependencies: RetryingLogStoreDependencies,
 ): Promise<PatientLogStore> {
   const store = new PatientLogStore(dependencies);
   await store.open();
@@ -44,7 +44,7 @@ export async function openPatientLogStore(
 }
 
 export class PatientLogStore implements LogStore {
-  readonly #deps: PatientLogStoreDependencies;
+  readonly #deps: RetryingLogStoreDependencies;
   readonly #givenUp = new AbortController();
   #store: LogStore | null = null;
   /** Serializes operations, so that none overtakes one that is waiting. */
@@ -52,7 +52,7 @@ export class PatientLogStore implements LogStore {
   #waits = false;
   #closed = false;
 
-  constructor(dependencies: PatientLogStoreDependencies) {
+  constructor(dependencies: RetryingLogStoreDependencies) {
     this.#deps = dependencies;
   }
 
@@ -77,7 +77,7 @@ export class PatientLogStore implements LogStore {
     return this.#inTurn((store) => store.writeChunk(index, number, chunk));
   }
 
-  begin(beginning: Beginning): Promise<void> {
+  begin(beginning: LogStart): Promise<void> {
     return this.#inTurn((store) => store.begin(beginning));
   }
 

@@ -1,7 +1,7 @@
 /** The ways that a function can fill on one LLC domain: its mask as a row of cells, and the same in words. */
 import type { CallCache } from '../../protocols/schema/invocation.ts';
-import { hasWay } from '../present/way-owners.ts';
 import { describeCache } from './shared/call-text.ts';
+import { hasWay } from './shared/way-owners.ts';
 import { cluster } from './state.ts';
 
 interface CacheUseProps {

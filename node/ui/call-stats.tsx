@@ -1,13 +1,13 @@
 /** The statistics and instances of a function's direct calls. */
 import type { FunctionStats, Task } from '../../client/index.ts';
 import { formatAge, formatSeconds, plural } from '../lib/format.ts';
-import { describeMode } from '../present/mode-text.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { type Counts, callRate, type Interval, slotsOf } from './call-series.ts';
 import { headersFor } from './function-names.ts';
 import { addressOf } from './route.ts';
 import { describeCache, describeGuarantee, formatRate } from './shared/call-text.ts';
+import { describeMode } from './shared/mode-text.ts';
 import { now } from './state.ts';
 import { type Series, TimeChart } from './time-chart.tsx';
 import { POLL_MS, useTold, type Wanted } from './use-told.ts';

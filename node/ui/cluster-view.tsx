@@ -2,7 +2,6 @@
 
 import type { Worker } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
-import { cpuUsage } from '../present/cpu-usage.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { CallsOverview } from './calls-overview.tsx';
@@ -10,6 +9,7 @@ import { EventList } from './event-list.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { lendable } from './segments.ts';
+import { cpuUsage } from './shared/cpu-usage.ts';
 import { cluster, mayOperate, runs } from './state.ts';
 import { Timeline } from './timeline.tsx';
 import { WaysBar, WaysLegend } from './ways-bar.tsx';

@@ -2,9 +2,9 @@
 
 import { useEffect, useRef } from 'preact/hooks';
 import type { Explanation, TaskDetail } from '../../client/index.ts';
-import { describeMode } from '../present/mode-text.ts';
 import { fsched } from './api.ts';
 import { drawCurve } from './curve.ts';
+import { describeMode } from './shared/mode-text.ts';
 import { runs } from './state.ts';
 import { dark } from './theme.tsx';
 import { useTold } from './use-told.ts';

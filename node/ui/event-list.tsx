@@ -3,10 +3,10 @@
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../client/index.ts';
 import { formatSeconds, plural } from '../lib/format.ts';
-import { MEMBER_WORDS } from '../present/event-text.ts';
 import { taskLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
+import { MEMBER_WORDS } from './shared/event-text.ts';
 import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
 

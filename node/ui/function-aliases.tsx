@@ -2,11 +2,11 @@
 import { useState } from 'preact/hooks';
 import type { Alias, AliasRequest, Task } from '../../client/index.ts';
 import { formatAge } from '../lib/format.ts';
-import { describeSplit } from '../present/alias-text.ts';
 import { fsched, told } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { Action } from './forms.tsx';
 import { functionKey, headersFor, versions } from './function-names.ts';
+import { describeSplit } from './shared/alias-text.ts';
 import { mayManage, now } from './state.ts';
 import { Section, Table } from './widgets.tsx';
 

@@ -2,10 +2,10 @@
 import { useState } from 'preact/hooks';
 import type { Alias, FunctionStats, Task } from '../../client/index.ts';
 import { formatAge } from '../lib/format.ts';
-import { aliasesOfVersion, describeErrors } from '../present/alias-text.ts';
 import { latency } from './call-stats.tsx';
 import { functionKey, versions } from './function-names.ts';
 import { addressOf } from './route.ts';
+import { aliasesOfVersion, describeErrors } from './shared/alias-text.ts';
 import { now } from './state.ts';
 import { formatCount, Section, Table } from './widgets.tsx';
 

@@ -5,9 +5,9 @@
 import { batch } from '@preact/signals';
 import type { Event } from '../../client/index.ts';
 import { backOff } from '../lib/back-off.ts';
-import { readEventPieces } from '../present/sse-reader.ts';
 import { ApiFailure, clusterNow, fsched, told, useToken, wordsOf } from './api.ts';
 import { Refresher } from './refresher.ts';
+import { readEventPieces } from './shared/sse-reader.ts';
 import {
   caller,
   cluster,

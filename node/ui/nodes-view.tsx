@@ -1,13 +1,13 @@
 /** The CPU, memory, cache and workload of the nodes. */
 import type { Worker } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
-import { schedulableCpus } from '../present/cpu-usage.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { NodeActions, NodeTags } from './cluster-view.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { RunTable } from './run-table.tsx';
+import { schedulableCpus } from './shared/cpu-usage.ts';
 import { cluster, mayOperate, runs } from './state.ts';
 import { POLL_MS, useTold } from './use-told.ts';
 import { WaysBar, WaysLegend } from './ways-bar.tsx';

@@ -1,10 +1,10 @@
 /** Explains why runs are queued. */
 import { useRef } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
-import { type CpuUsage, cpuUsage } from '../present/cpu-usage.ts';
 import { fsched, told } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { addressOf } from './route.ts';
+import { type CpuUsage, cpuUsage } from './shared/cpu-usage.ts';
 import { cluster, now } from './state.ts';
 import { POLL_MS, useTold } from './use-told.ts';
 

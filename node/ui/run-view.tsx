@@ -2,10 +2,6 @@
 
 import type { RunDetail } from '../../client/index.ts';
 import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
-import { describeMode } from '../present/mode-text.ts';
-import { phasesOf } from '../present/run-phases.ts';
-import { describeReceipt } from '../present/slowdown-text.ts';
-import { describeRace } from '../present/speculation-text.ts';
 import { fsched } from './api.ts';
 import { AskButton } from './ask-button.tsx';
 import { blobOf, Download } from './download.tsx';
@@ -14,6 +10,10 @@ import { StateWord } from './marks.tsx';
 import { Output } from './output.tsx';
 import { addressOf } from './route.ts';
 import { RunProducts } from './run-products.tsx';
+import { describeMode } from './shared/mode-text.ts';
+import { phasesOf } from './shared/run-phases.ts';
+import { describeReceipt } from './shared/slowdown-text.ts';
+import { describeRace } from './shared/speculation-text.ts';
 import { maySubmit, nodeName, now, runs } from './state.ts';
 import { useTold } from './use-told.ts';
 import { type Fact, Facts, Section, TextBlock } from './widgets.tsx';

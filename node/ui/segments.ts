@@ -1,6 +1,6 @@
 /** Groups the ways of a last-level cache into segments of adjacent ways with one owner. Pure. */
 import type { Domain } from '../../client/index.ts';
-import { hasWay, type WayOwner, wayOwners } from '../present/way-owners.ts';
+import { hasWay, type WayOwner, wayOwners } from './shared/way-owners.ts';
 
 export interface Segment {
   readonly owner: WayOwner;

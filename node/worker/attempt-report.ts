@@ -6,7 +6,7 @@ import { explain, isValid } from '../../protocols/schema/check.ts';
 import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
-import type { Standing } from '../llc/partitions/types.ts';
+import type { EnforcementStatus } from '../llc/partitions/types.ts';
 import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './exec/executor.ts';
 
 export type StopCause = 'cancelled' | 'timed_out';
@@ -27,7 +27,7 @@ const NOT_STARTED_STATUS = 127;
 
 export interface AttemptContext {
   /** How its cache ways were enforced. */
-  readonly standing: Standing;
+  readonly standing: EnforcementStatus;
   /** Its memory bandwidth limit, or null for none. */
   readonly bandwidthPercent: number | null;
   /** See `Lease`. */

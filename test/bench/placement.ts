@@ -132,7 +132,7 @@ class Cluster {
     this.#limits.release(run.spec.id);
     this.#scheduler.unreserve(run.spec.id);
     this.#waiting.forget(run.spec.id);
-    this.#offers.return(run.spec, placement);
+    this.#offers.release(run.spec, placement);
   }
 }
 

@@ -40,7 +40,7 @@ export async function startVoters(stack: AsyncDisposableStack, learners = 0): Pr
         random: systemRandom,
         logger: silentLogger,
         link: { send: (to, frame) => setImmediate(() => drivers.get(to)?.receive(id, frame)) },
-        fetchPart: async () => null,
+        fetchChunk: async () => null,
       },
     );
     drivers.set(id, stack.use(driver));

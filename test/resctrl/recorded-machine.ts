@@ -1,7 +1,7 @@
 /** Reconstructs the machine that a transcript was recorded on. */
 import assert from 'node:assert/strict';
 import type { EmulatedMachine } from '../../node/llc/emulator/machine.ts';
-import { HABITS, type KernelVersion } from '../../node/llc/emulator/versions.ts';
+import { KERNEL_BEHAVIOURS, type KernelVersion } from '../../node/llc/emulator/versions.ts';
 import type { TranscriptStep } from './transcript.ts';
 
 export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
@@ -21,7 +21,7 @@ export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
     minBandwidth: bandwidth('min_bandwidth'),
     granularity: bandwidth('bandwidth_gran'),
   };
-  assert.ok(Object.hasOwn(HABITS, header.kernel), `the emulator supports Linux ${header.kernel}`);
+  assert.ok(Object.hasOwn(KERNEL_BEHAVIOURS, header.kernel), `the emulator supports Linux ${header.kernel}`);
   return {
     kernel: header.kernel as KernelVersion,
     ...(info('sparse_masks') !== '' && { sparseMasks: info('sparse_masks') === '1' }),

@@ -220,7 +220,7 @@ export class LendingMachine implements SimMachine {
   }
 
   #domains(): DomainOffer[] {
-    return offersOf(WORKERS, [this.stateStore.lent, this.#pending.lent]);
+    return offersOf(WORKERS, [this.stateStore.lent, this.#pending.allocated]);
   }
 }
 

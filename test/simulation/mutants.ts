@@ -31,13 +31,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'placements that are proposed but not yet applied reserve no ways',
     file: 'node/scheduler/capacity/pending-placements.ts',
-    find: 'return this.#lent;',
+    find: 'return this.#allocated;',
     replace: 'return new LentWays();',
   },
   {
     name: 'a plan allocates the same ways in two of its steps',
     file: 'node/scheduler/plan.ts',
-    find: 'offers.lend(demand, placement);',
+    find: 'offers.allocate(demand, placement);',
     replace: '',
     from: 23,
   },
@@ -58,7 +58,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a run gets more ways than its domain can allocate',
     file: 'node/scheduler/capacity/offers.ts',
-    find: 'const ways = Math.min(all, freeWays + lentThere);',
+    find: 'const ways = Math.min(all, freeWays + allocatedThere);',
     replace: 'const ways = all;',
   },
   {
@@ -144,14 +144,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'messages with a stale term get no response (etcd-io/etcd#8501)',
     file: 'node/consensus/core.ts',
-    find: '    answerEarlierTerm(s, from, message);\n',
+    find: '    onEarlierTerm(s, from, message);\n',
     replace: '',
     from: 141,
   },
   {
     name: 'no pre-vote lease: a removed node unseats leaders (hashicorp/raft#524)',
     file: 'node/consensus/core.ts',
-    find: 'if (upholdsLeader(s, from)) return false;',
+    find: 'if (hasRecentLeader(s, from)) return false;',
     replace: '',
   },
   {
@@ -177,8 +177,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'voters refuse the successor that their leader chose (thesis, section 3.10)',
     file: 'node/consensus/core.ts',
-    find: "    case 'vote-request':\n      if (upholdsLeader",
-    replace: "    case 'vote-request':\n    case 'transfer-vote-request':\n      if (upholdsLeader",
+    find: "    case 'vote-request':\n      if (hasRecentLeader",
+    replace: "    case 'vote-request':\n    case 'transfer-vote-request':\n      if (hasRecentLeader",
   },
   {
     name: 'a leader whose successor never campaigns refuses proposals for ever',
@@ -224,7 +224,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a removed member leads',
     file: 'node/consensus/admission.ts',
-    find: 'return s.vouched.size > 0 || !isSettled(s) ? trusted(s).has(id) : false;',
+    find: 'return s.reportedBy.size > 0 || !isSettled(s) ? trusted(s).has(id) : false;',
     replace: 'return trusted(s).has(id) || isVoter(s.configurations.previous, id);',
     hostility: 'removed',
   },
@@ -252,8 +252,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a list of voters is accepted from any sender',
     file: 'node/consensus/admission.ts',
-    find: 'for (const id of ids) for (const other of s.vouched.get(id)?.voters ?? []) ids.add(other);',
-    replace: 'for (const { voters } of s.vouched.values()) for (const other of voters) ids.add(other);',
+    find: 'for (const id of ids) for (const other of s.reportedBy.get(id)?.voters ?? []) ids.add(other);',
+    replace: 'for (const { voters } of s.reportedBy.values()) for (const other of voters) ids.add(other);',
     hostility: 'outsider',
   },
   {
@@ -266,14 +266,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a second leader of the term ends the process',
     file: 'node/consensus/admission.ts',
-    find: "if (isSecond) return 'second-leader';",
-    replace: "if (isSecond) throw new Error('two leaders');",
+    find: "if (isSecondLeader) return 'second-leader';",
+    replace: "if (isSecondLeader) throw new Error('two leaders');",
     hostility: 'lying voter',
   },
   {
     name: 'entries are accepted out of order',
     file: 'node/consensus/admission.ts',
-    find: "message.type === 'append' && !isSound(message) ? 'unsound-append' : null",
+    find: "message.type === 'append' && !isWellFormed(message) ? 'unsound-append' : null",
     replace: 'null',
     hostility: 'lying voter',
     from: 11,
@@ -281,8 +281,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'an implausibly high term is adopted',
     file: 'node/consensus/terms.ts',
-    find: 'term <= Math.max(nowMs, PLENTY)',
-    replace: 'true || nowMs > PLENTY',
+    find: 'term <= Math.max(nowMs, ALWAYS_PLAUSIBLE_TERM)',
+    replace: 'true || nowMs > ALWAYS_PLAUSIBLE_TERM',
     hostility: 'meddling voter',
   },
   {

@@ -2,9 +2,9 @@
 import { decodeMessage, encodeMessage } from '../../node/consensus/codec.ts';
 import type { RaftCore } from '../../node/consensus/core.ts';
 import type { CoreOptions } from '../../node/consensus/core-state.ts';
-import type { Image } from '../../node/consensus/log-store.ts';
+import type { Snapshot } from '../../node/consensus/log-store.ts';
 import type { Behind, Input, Message, Persist, Proposed } from '../../node/consensus/messages.ts';
-import type { Refused } from '../../node/consensus/objections.ts';
+import type { DroppedMessage } from '../../node/consensus/protocol-violations.ts';
 import { Replica } from '../../node/consensus/replica.ts';
 import type { StatusHead } from '../../node/consensus/status-view.ts';
 import type { Checkpoint, Entry, NodeId } from '../../node/consensus/types.ts';
@@ -27,7 +27,7 @@ export interface DiskWeather {
 export interface ImageHabit {
   /** The number of entries between two snapshots. 0 disables snapshots. */
   readonly every: number;
-  readonly keptEntries: number;
+  readonly trailingEntries: number;
 }
 
 export type NewCore = (...given: ConstructorParameters<typeof RaftCore>) => RaftCore;
@@ -50,7 +50,7 @@ export interface SimNodeWorld {
   send(from: NodeId, to: NodeId, message: Message): void;
   /** After an entry was applied. */
   applied(node: SimNode, entry: Entry): void;
-  refused(node: SimNode, refused: Refused): void;
+  refused(node: SimNode, refused: DroppedMessage): void;
   /** After each step. */
   stepped(node: SimNode): void;
   /** Called at the start of a disk write that takes `ms`. */
@@ -165,7 +165,9 @@ export class SimNode {
         scheduler.after(5, finish);
         return;
       }
-      const base = this.core.checkpointAt(Math.max(this.core.log.baseIndex, at.index - images.keptEntries));
+      const base = this.core.checkpointAt(
+        Math.max(this.core.log.baseIndex, at.index - images.trailingEntries),
+      );
       store(this.disk, at.index, chunks);
       this.disk.begin({ image: imageOf(at, chunks), base, hardState: null });
       this.#imaging = false;
@@ -240,7 +242,7 @@ export class SimNode {
   }
 }
 
-const imageOf = (at: Checkpoint, chunks: readonly Uint8Array[]): Image => ({
+const imageOf = (at: Checkpoint, chunks: readonly Uint8Array[]): Snapshot => ({
   at,
   chunks: chunks.length,
   bytes: chunks.reduce((sum, { length }) => sum + length, 0),

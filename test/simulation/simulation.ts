@@ -10,7 +10,7 @@ import { RaftCore } from '../../node/consensus/core.ts';
 import type { CoreOptions } from '../../node/consensus/core-state.ts';
 import { memberToPlan, type PlannedMember, planMembership } from '../../node/consensus/membership.ts';
 import type { Message, Persist } from '../../node/consensus/messages.ts';
-import { OBJECTIONS, type Objection } from '../../node/consensus/objections.ts';
+import { type Objection, VIOLATIONS } from '../../node/consensus/protocol-violations.ts';
 import { isPlausibleTerm } from '../../node/consensus/terms.ts';
 import { chooseSuccessor } from '../../node/consensus/transfer.ts';
 import type { ConsensusStatus, Entry } from '../../node/consensus/types.ts';
@@ -144,7 +144,7 @@ class Simulation {
         diskWeather: () => (this.#peace ? { ...this.#scenario.disk, stallChance: 0 } : this.#scenario.disk),
         send: (from, to, message) => this.#send(from, to, message),
         applied: (node, entry) => this.#applied(node, entry),
-        refused: (node, { peer, objection }) => this.#refused(node, peer, objection),
+        refused: (node, { peer, violation }) => this.#refused(node, peer, violation),
         stepped: (node) => this.#stepped(node),
         writing: (node, persist, ms) => this.#writing(node, persist, ms),
       });
@@ -368,7 +368,7 @@ class Simulation {
       self: node.id,
       configuration: status.configuration,
       maxVoters: this.#scenario.maxVoters,
-      answering: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
+      responsive: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
       members: [...this.#guest(status), ...members.map((id) => memberToPlan(status, id))],
     });
   }
@@ -459,7 +459,7 @@ class Simulation {
   /** Checks that honest members never commit a protocol violation that a peer can detect. */
   #refused(node: SimNode, peer: string, objection: Objection): void {
     const isExpected = peer === HOSTILE || this.#hostility === 'lying voter';
-    if (isExpected || OBJECTIONS[objection].severity === 'warn') return;
+    if (isExpected || VIOLATIONS[objection].severity === 'warn') return;
     throw new Violation('honesty', `${node.id} refuses a frame of ${peer}: ${objection}`);
   }
 
@@ -488,7 +488,7 @@ class Simulation {
  */
 function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
   const every = hostility === 'lying voter' ? 0 : ([10, 0, 0, 0, 60][seed % 5] ?? 0);
-  return { every, keptEntries: seed % 7 };
+  return { every, trailingEntries: seed % 7 };
 }
 
 /**
@@ -506,7 +506,7 @@ const coreOptions = (id: string, { maxAppendBytes, windowAppends }: Scenario): C
   id,
   heartbeatTicks: 2,
   electionTicks: ELECTION_TICKS,
-  hurryTicks: 3,
+  fastElectionTicks: 3,
   maxAppendBytes,
   windowAppends,
   maxUncommittedBytes: 20_000,

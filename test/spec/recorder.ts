@@ -4,7 +4,7 @@
  */
 import { EMPTY_CONFIGURATION } from '../../node/consensus/configuration.ts';
 import { RaftCore } from '../../node/consensus/core.ts';
-import type { CoreOptions, CoreSeed, Dice } from '../../node/consensus/core-state.ts';
+import type { CoreOptions, CoreSeed, RandomSource } from '../../node/consensus/core-state.ts';
 import type { Effects, Input, Message } from '../../node/consensus/messages.ts';
 import type { Configuration, NodeId, Role } from '../../node/consensus/types.ts';
 
@@ -53,7 +53,7 @@ export class Recorder implements Trace {
   readonly #last = new Map<NodeId, RecordedState>();
 
   /** Pass this as `SimulationOptions.newCore`. */
-  readonly newCore = (options: CoreOptions, seed: CoreSeed, dice: Dice): RaftCore => {
+  readonly newCore = (options: CoreOptions, seed: CoreSeed, dice: RandomSource): RaftCore => {
     const core = new RecordedCore(options, seed, dice, this);
     const first = seed.entries[0];
     if (first?.kind === 'configuration' && first.index === 1) this.founders = setsOf(first.configuration);
@@ -81,7 +81,7 @@ class RecordedCore extends RaftCore {
   readonly #id: NodeId;
   readonly #recorder: Recorder;
 
-  constructor(options: CoreOptions, seed: CoreSeed, dice: Dice, recorder: Recorder) {
+  constructor(options: CoreOptions, seed: CoreSeed, dice: RandomSource, recorder: Recorder) {
     super(options, seed, dice);
     this.#id = options.id;
     this.#recorder = recorder;

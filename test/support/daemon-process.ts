@@ -218,7 +218,7 @@ export class DaemonProcess {
   async inspect(): Promise<Inspection> {
     // Loading libp2p is most of a test process's start-up time, and few tests need it.
     const { loadCredential } = await import('../../node/mesh/key-file.ts');
-    const { inspectPeer } = await import('../../node/mesh/strangers.ts');
+    const { inspectPeer } = await import('../../node/mesh/unauthenticated-requests.ts');
     const key = await loadCredential(join(this.dataDir, 'peer-key'));
     assert.ok(key);
     const outcome = await inspectPeer(this.meshTarget, key);

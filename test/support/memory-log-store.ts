@@ -2,15 +2,15 @@
 
 import { ORIGIN } from '../../node/consensus/configuration.ts';
 import {
-  type Beginning,
-  type Image,
   INITIAL_HARD_STATE,
+  type LogStart,
   type LogStore,
   LogStoreError,
   type LogWrite,
+  type Snapshot,
   type StoredLog,
 } from '../../node/consensus/log-store.ts';
-import type { Lost } from '../../node/consensus/lost.ts';
+import type { LostLog } from '../../node/consensus/lost-log.ts';
 import type { Entry, HardState } from '../../node/consensus/types.ts';
 
 /** The durable state, which survives a crash. */
@@ -18,9 +18,9 @@ export class MemoryDisk {
   hardState: HardState = INITIAL_HARD_STATE;
   entries: Entry[] = [];
   base = ORIGIN;
-  image: Image | null = null;
+  image: Snapshot | null = null;
   /** The record of a lost log tail, for callers that keep it here and not in `values`. */
-  lost: Lost | null = null;
+  lost: LostLog | null = null;
   readonly chunks = new Map<string, Uint8Array>();
   readonly values = new Map<string, Uint8Array>();
 
@@ -36,7 +36,7 @@ export class MemoryDisk {
     return this.entries[index - this.base.index - 1];
   }
 
-  begin({ image, base, hardState }: Beginning): void {
+  begin({ image, base, hardState }: LogStart): void {
     const held = base.index === this.base.index ? this.base : this.entryAt(base.index);
     this.entries = held?.term === base.term ? this.entries.slice(base.index - this.base.index) : [];
     this.base = base;
@@ -107,7 +107,7 @@ export class MemoryLogStore implements LogStore {
     return this.disk.chunks.get(`${index}/${number}`) ?? null;
   }
 
-  begin(beginning: Beginning): Promise<void> {
+  begin(beginning: LogStart): Promise<void> {
     return this.#enqueue(() => this.disk.begin(beginning));
   }
 

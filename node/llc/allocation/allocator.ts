@@ -4,13 +4,13 @@
  */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { popCount } from '../masks.ts';
-import { lendableMask, unpromisedWays } from './domain.ts';
+import { allocatableMask, unreservedWays } from './domain.ts';
 import { type Placement, place, settle } from './place.ts';
 import { poolCapacity, poolDemand } from './pool.ts';
 import {
+  type Allocation,
   DEFAULT_POOL_LIMITS,
   type DomainState,
-  type Loan,
   type Plan,
   type PoolLimits,
   type PoolMember,
@@ -18,7 +18,7 @@ import {
   type WayRequest,
   type WayState,
 } from './types.ts';
-import { isCrowding, makeYield } from './yielding.ts';
+import { isOvercommitted, shrinkBestEffort } from './yielding.ts';
 
 export function openWays(
   closids: number,
@@ -37,8 +37,8 @@ export function partitionsLeft(state: WayState, domainId: number): number {
 export function shareAll(state: WayState, domainId: number): Plan {
   const before = state.domains.find(({ id }) => id === domainId);
   if (before === undefined) return { state, steps: [] };
-  const { domain, steps } = makeYield(before);
-  const wanted = popCount(lendableMask(domain));
+  const { domain, steps } = shrinkBestEffort(before);
+  const wanted = popCount(allocatableMask(domain));
   const partitions = domain.partitions.map((each) =>
     each.wanted === undefined ? each : { ...each, wanted },
   );
@@ -46,7 +46,7 @@ export function shareAll(state: WayState, domainId: number): Plan {
 }
 
 /** Passes a partition or pool slot to another holder. No mask changes. */
-export function handOver(state: WayState, from: string, to: string): WayState {
+export function transfer(state: WayState, from: string, to: string): WayState {
   const rename = <T extends { readonly id: string }>(each: T): T =>
     each.id === from ? { ...each, id: to } : each;
   const domains = state.domains.map((domain) => ({
@@ -58,7 +58,7 @@ export function handOver(state: WayState, from: string, to: string): WayState {
 }
 
 /** Allocates a partition to a cache-sensitive run. Other runs join the pool, as do all runs if no CLOSID is free. */
-export function lend(state: WayState, request: WayRequest): Outcome<Loan, Refusal> {
+export function allocate(state: WayState, request: WayRequest): Outcome<Allocation, Refusal> {
   const domain = state.domains.find(({ id }) => id === request.domain);
   if (domain === undefined) return refuse('UNKNOWN_DOMAIN', `there is no LLC domain ${request.domain}`);
   if (!Number.isInteger(request.ways) || request.ways < 1) {
@@ -67,31 +67,31 @@ export function lend(state: WayState, request: WayRequest): Outcome<Loan, Refusa
   if (state.domains.some((each) => holds(each, request.id))) {
     return refuse('DUPLICATE', `${request.id} holds ways already`);
   }
-  const asked = askedOf(domain, request);
-  const lent = isCrowding(domain, asked) ? null : lendIn(state, domain, asked);
-  if (lent !== null && (lent.ok || lent.error.code !== 'NO_WAYS')) return lent;
-  const { domain: after, steps } = makeYield(domain);
-  if (lent !== null && after === domain && asked.wanted === undefined) return lent;
+  const asked = normalizeRequest(domain, request);
+  const allocated = isOvercommitted(domain, asked) ? null : allocateIn(state, domain, asked);
+  if (allocated !== null && (allocated.ok || allocated.error.code !== 'NO_WAYS')) return allocated;
+  const { domain: after, steps } = shrinkBestEffort(domain);
+  if (allocated !== null && after === domain && asked.wanted === undefined) return allocated;
   const least = asked.wanted === undefined ? asked : { ...asked, ways: domain.minBits };
-  const beside = lendIn(withDomain(state, after), after, least);
+  const beside = allocateIn(withDomain(state, after), after, least);
   return beside.ok ? succeed({ ...beside.value, steps: [...steps, ...beside.value.steps] }) : beside;
 }
 
 /** Raises `ways` to the minimum mask length, and caps `wanted` at the domain's allocatable ways. */
-function askedOf(domain: DomainState, { wanted, ...request }: WayRequest): WayRequest {
+function normalizeRequest(domain: DomainState, { wanted, ...request }: WayRequest): WayRequest {
   const ways = Math.max(request.ways, domain.minBits);
-  return { ...request, ways, ...(wanted && { wanted: Math.min(wanted, popCount(lendableMask(domain))) }) };
+  return { ...request, ways, ...(wanted && { wanted: Math.min(wanted, popCount(allocatableMask(domain))) }) };
 }
 
-function lendIn(state: WayState, domain: DomainState, request: WayRequest): Outcome<Loan, Refusal> {
+function allocateIn(state: WayState, domain: DomainState, request: WayRequest): Outcome<Allocation, Refusal> {
   if (request.sensitive && request.wait !== true && partitionsLeft(state, domain.id) > 0) {
-    return lendPartition(state, domain, request);
+    return allocatePartition(state, domain, request);
   }
   return joinPool(state, domain, request);
 }
 
 /** Releases the ways of `id` and resizes the pool for its remaining members. Moves and promotes no other holder. */
-export function giveBack(state: WayState, id: string): Plan {
+export function release(state: WayState, id: string): Plan {
   const domain = state.domains.find((each) => holds(each, id));
   if (domain === undefined) return { state, steps: [] };
   const partition = domain.partitions.find((each) => each.id === id);
@@ -107,7 +107,7 @@ export function giveBack(state: WayState, id: string): Plan {
 }
 
 /** Gives a partition to the longest-waiting pool member that can have one and is not in `except`; null if none. */
-export function promote(state: WayState, except: ReadonlySet<string> = new Set()): Loan | null {
+export function promote(state: WayState, except: ReadonlySet<string> = new Set()): Allocation | null {
   const waiting = state.domains
     .filter(({ id }) => partitionsLeft(state, id) > 0)
     .flatMap((domain) =>
@@ -118,7 +118,7 @@ export function promote(state: WayState, except: ReadonlySet<string> = new Set()
     if (except.has(member.id)) continue;
     const after = { ...domain, members: domain.members.filter((other) => other !== member) };
     const found = place(after, state.limits, { newcomer: member });
-    if (found !== null) return loan(state, member.id, found);
+    if (found !== null) return allocation(state, member.id, found);
   }
   return null;
 }
@@ -127,30 +127,34 @@ export function promote(state: WayState, except: ReadonlySet<string> = new Set()
  * The most ways that one more cache-sensitive run could get now. Without a CLOSID it would wait in the pool, which may
  * be able to grow where no partition fits. If there is no pool either, its ways are only counted.
  */
-export function largestLoan(state: WayState, domainId: number): number {
+export function largestAllocation(state: WayState, domainId: number): number {
   const domain = state.domains.find(({ id }) => id === domainId);
   if (domain === undefined) return 0;
-  for (let ways = unpromisedWays(domain, state.limits); ways >= domain.minBits; ways--) {
+  for (let ways = unreservedWays(domain, state.limits); ways >= domain.minBits; ways--) {
     if (place(domain, state.limits, { newcomer: { id: '', ways } }) !== null) return ways;
-    if (lend(state, { id: '', domain: domainId, ways, sensitive: true }).ok) return ways;
+    if (allocate(state, { id: '', domain: domainId, ways, sensitive: true }).ok) return ways;
   }
   return 0;
 }
 
-function lendPartition(state: WayState, domain: DomainState, newcomer: WayRequest): Outcome<Loan, Refusal> {
+function allocatePartition(
+  state: WayState,
+  domain: DomainState,
+  newcomer: WayRequest,
+): Outcome<Allocation, Refusal> {
   const { id, ways } = newcomer;
-  const left = unpromisedWays(domain, state.limits);
+  const left = unreservedWays(domain, state.limits);
   if (ways > left)
     return refuse('NO_WAYS', `LLC domain ${domain.id} has ${Math.max(0, left)} ways left, not ${ways}`);
   const found = place(domain, state.limits, { newcomer });
-  if (found !== null) return succeed(loan(state, id, found));
+  if (found !== null) return succeed(allocation(state, id, found));
   return refuse(
     'NO_WAYS',
     `the ${left} free ways of LLC domain ${domain.id} include no ${ways} contiguous ones`,
   );
 }
 
-function joinPool(state: WayState, domain: DomainState, request: WayRequest): Outcome<Loan, Refusal> {
+function joinPool(state: WayState, domain: DomainState, request: WayRequest): Outcome<Allocation, Refusal> {
   if (state.closids < 1) return refuse('NO_CLOSID', 'other programs hold all classes of service');
   const { id, ways, wanted } = request;
   const member: PoolMember = {
@@ -166,20 +170,20 @@ function joinPool(state: WayState, domain: DomainState, request: WayRequest): Ou
     return refuse('POOL_FULL', `the pool of LLC domain ${domain.id} has ${insensitive - 1} members`);
   }
   const grown = poolDemand(after, state.limits) - poolDemand(domain, state.limits);
-  if (grown > unpromisedWays(domain, state.limits)) {
+  if (grown > unreservedWays(domain, state.limits)) {
     return refuse('NO_WAYS', `LLC domain ${domain.id} has no ways left for its pool to grow by ${grown}`);
   }
   // Move partitions only if there would otherwise be no pool at all.
   const found = settle(after, state.limits) ?? place(after, state.limits, { newcomer: null });
   if (found === null) return refuse('NO_WAYS', `LLC domain ${domain.id} has no contiguous ways for a pool`);
-  return succeed(loan({ ...state, nextTicket: state.nextTicket + 1 }, id, found));
+  return succeed(allocation({ ...state, nextTicket: state.nextTicket + 1 }, id, found));
 }
 
 function holds(domain: DomainState, id: string): boolean {
   return domain.partitions.some((each) => each.id === id) || domain.members.some((each) => each.id === id);
 }
 
-function loan(state: WayState, id: string, { domain, steps, span }: Placement): Loan {
+function allocation(state: WayState, id: string, { domain, steps, span }: Placement): Allocation {
   return { state: withDomain(state, domain), steps, id, span };
 }
 

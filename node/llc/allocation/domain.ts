@@ -47,19 +47,19 @@ export function openDomain(shape: DomainShape): DomainState {
 }
 
 /** The ways that this node can allocate, whether or not they are in use. */
-export function lendableMask(domain: DomainState): number {
+export function allocatableMask(domain: DomainState): number {
   return without(fullMask(domain.ways), unite(spanMask(domain.reserve), domain.foreignMask));
 }
 
 /** Ways in no partition and not in the pool. */
 export function freeMask(domain: DomainState): number {
-  let free = lendableMask(domain);
+  let free = allocatableMask(domain);
   for (const { span } of domain.partitions) free = without(free, spanMask(span));
   return domain.pool === null ? free : without(free, spanMask(domain.pool));
 }
 
 /** Allocatable ways minus those of partitions and pool members. Negative if other programs took allocated ways. */
-export function unpromisedWays(domain: DomainState, limits: PoolLimits): number {
-  const lent = domain.partitions.reduce((sum, { span }: { span: Span }) => sum + span.count, 0);
-  return popCount(lendableMask(domain)) - lent - poolDemand(domain, limits);
+export function unreservedWays(domain: DomainState, limits: PoolLimits): number {
+  const allocated = domain.partitions.reduce((sum, { span }: { span: Span }) => sum + span.count, 0);
+  return popCount(allocatableMask(domain)) - allocated - poolDemand(domain, limits);
 }

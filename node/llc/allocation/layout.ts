@@ -146,7 +146,7 @@ function* exactly(
  * @param sizes in descending order
  */
 export function pack(sizes: readonly number[], gaps: readonly number[]): number[] | null {
-  const room = [...gaps];
+  const capacity = [...gaps];
   const chosen: number[] = [];
   const failed = new Set<string>();
   const spare = gaps.reduce((sum, gap) => sum + gap, 0) - sizes.reduce((sum, size) => sum + size, 0);
@@ -156,19 +156,19 @@ export function pack(sizes: readonly number[], gaps: readonly number[]): number[
   function descend(index: number): boolean {
     const size = sizes[index];
     if (size === undefined) return true;
-    const key = `${index}:${room.toSorted((a, b) => a - b).join()}`;
+    const key = `${index}:${capacity.toSorted((a, b) => a - b).join()}`;
     if (failed.has(key)) return false;
-    const order = [...room.keys()].sort((a, b) => (room[a] ?? 0) - (room[b] ?? 0) || a - b);
+    const order = [...capacity.keys()].sort((a, b) => (capacity[a] ?? 0) - (capacity[b] ?? 0) || a - b);
     let last = -1;
     for (const gap of order) {
-      const before = room[gap] ?? 0;
+      const before = capacity[gap] ?? 0;
       // Gaps of equal length are interchangeable.
       if (before < size || before === last) continue;
       last = before;
-      room[gap] = before - size;
+      capacity[gap] = before - size;
       chosen[index] = gap;
       if (descend(index + 1)) return true;
-      room[gap] = before;
+      capacity[gap] = before;
     }
     failed.add(key);
     return false;

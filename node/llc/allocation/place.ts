@@ -1,6 +1,6 @@
 /** Positions a domain's partitions and pool, and finds an executable sequence of mask writes. */
 import { unite, without } from '../masks.ts';
-import { freeMask, lendableMask } from './domain.ts';
+import { allocatableMask, freeMask } from './domain.ts';
 import { arrangements, type Problem } from './layout.ts';
 import { choosePool, poolDemand, poolFloor } from './pool.ts';
 import { type Span, sameSpan, spanMask } from './spans.ts';
@@ -26,21 +26,21 @@ export interface Change {
  * `after` is the domain with its new members, but with its partitions and pool still in their current positions.
  */
 export function place(after: DomainState, limits: PoolLimits, change: Change): Placement | null {
-  const lendable = lendableMask(after);
+  const allocatable = allocatableMask(after);
   // Use ways that I/O shares only as a last resort.
-  const quiet = without(lendable, after.ioMask);
-  for (const usable of quiet === lendable ? [lendable] : [quiet, lendable]) {
-    for (const pool of poolStances(after, limits, change)) {
+  const withoutIo = without(allocatable, after.ioMask);
+  for (const usable of withoutIo === allocatable ? [allocatable] : [withoutIo, allocatable]) {
+    for (const pool of poolOptions(after, limits, change)) {
       const problem: Problem = {
         partitions: after.partitions,
         mustMove: change.mustMove ?? new Set(),
         newcomer: change.newcomer?.ways ?? 0,
         usable,
         pool,
-        poolUsable: lendable,
+        poolUsable: allocatable,
       };
       for (const found of arrangements(problem)) {
-        const placement = carryOut(after, limits, change, found.partitions, found.newcomer);
+        const placement = buildPlan(after, limits, change, found.partitions, found.newcomer);
         if (placement !== null) return placement;
       }
     }
@@ -50,11 +50,11 @@ export function place(after: DomainState, limits: PoolLimits, change: Change): P
 
 /** Resizes the pool for its members without moving any partition; null if that is impossible. */
 export function settle(after: DomainState, limits: PoolLimits): Placement | null {
-  return carryOut(after, limits, { newcomer: null }, after.partitions, null);
+  return buildPlan(after, limits, { newcomer: null }, after.partitions, null);
 }
 
 /** Pool options in order of preference: leave it in place, move it at its full size, or shrink it to its minimum. */
-function poolStances(after: DomainState, limits: PoolLimits, change: Change): (Span | number)[] {
+function poolOptions(after: DomainState, limits: PoolLimits, change: Change): (Span | number)[] {
   const demand = poolDemand(after, limits);
   if (demand === 0) return [0];
   const { pool } = after;
@@ -63,7 +63,7 @@ function poolStances(after: DomainState, limits: PoolLimits, change: Change): (S
   return stays ? [pool, ...sizes] : sizes;
 }
 
-function carryOut(
+function buildPlan(
   after: DomainState,
   limits: PoolLimits,
   change: Change,
@@ -119,5 +119,5 @@ export function positions(partitions: readonly Partition[], pool: Span | null): 
 
 /** The ways that moves may pass through: allocatable ones, plus those that our partitions still occupy. */
 function room(domain: DomainState): number {
-  return domain.partitions.reduce((mask, { span }) => unite(mask, spanMask(span)), lendableMask(domain));
+  return domain.partitions.reduce((mask, { span }) => unite(mask, spanMask(span)), allocatableMask(domain));
 }

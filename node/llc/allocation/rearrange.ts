@@ -1,7 +1,7 @@
 /** Plans that change the size or position of partitions that stay allocated. Pure. */
 import { without } from '../masks.ts';
-import { giveBack, lend, withDomain } from './allocator.ts';
-import { lendableMask } from './domain.ts';
+import { allocate, release, withDomain } from './allocator.ts';
+import { allocatableMask } from './domain.ts';
 import { positions } from './place.ts';
 import { placesIn, type Span, spanMask } from './spans.ts';
 import { type Holder, orderMoves } from './transition.ts';
@@ -9,9 +9,9 @@ import type { DomainState, Plan, WayState } from './types.ts';
 
 /** Gives an exclusive partition another number of ways. Null if they are not available. */
 export function resize(state: WayState, domain: number, id: string, ways: number): Plan | null {
-  const lent = lend(giveBack(state, id).state, { id, domain, ways, sensitive: true });
-  if (!lent.ok || lent.value.span === null) return null;
-  const after = lent.value.state.domains.find((each) => each.id === domain);
+  const allocated = allocate(release(state, id).state, { id, domain, ways, sensitive: true });
+  if (!allocated.ok || allocated.value.span === null) return null;
+  const after = allocated.value.state.domains.find((each) => each.id === domain);
   return after === undefined ? null : planTo(state, after);
 }
 
@@ -28,7 +28,7 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
       Number(isExclusive(b)) - Number(isExclusive(a)) || distance(there) - distance(here),
   );
   const packed = new Map<Holder, Span>();
-  let free = lendableMask(domain);
+  let free = allocatableMask(domain);
   for (const [holder, { count }] of holders) {
     const [span] = placesIn(free, count).sort((a, b) => distance(b) - distance(a));
     if (span === undefined) return null;
@@ -45,7 +45,7 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
   const { id, reserve, minBits } = domain;
   const aside = holders.filter(([holder]) => !isExclusive(holder));
   const exclusive = new Map(holders.filter(([holder]) => isExclusive(holder)));
-  const moves = orderMoves(exclusive, packed, lendableMask(domain), minBits);
+  const moves = orderMoves(exclusive, packed, allocatableMask(domain), minBits);
   if (moves === null) return null;
   const steps = [
     ...aside.map(([holder, from]) => ({ holder, from, to: reserve })),
@@ -58,7 +58,12 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
 function planTo(state: WayState, after: DomainState): Plan | null {
   const before = state.domains.find(({ id }) => id === after.id) ?? after;
   const from = positions(before.partitions, before.pool);
-  const moves = orderMoves(from, positions(after.partitions, after.pool), lendableMask(after), after.minBits);
+  const moves = orderMoves(
+    from,
+    positions(after.partitions, after.pool),
+    allocatableMask(after),
+    after.minBits,
+  );
   return (
     moves && { state: withDomain(state, after), steps: moves.map((move) => ({ domain: after.id, ...move })) }
   );

@@ -22,7 +22,7 @@ export function rebase(state: WayState, seen: WayState): Rebase {
     const before = state.domains.find(({ id }) => id === now.id);
     if (before === undefined) return now;
     if (before.foreignMask === now.foreignMask) return before;
-    const moved = giveWay({ ...before, foreignMask: now.foreignMask }, state.limits);
+    const moved = shrinkToFit({ ...before, foreignMask: now.foreignMask }, state.limits);
     steps.push(...moved.steps);
     lost.push(...moved.lost);
     return moved.domain;
@@ -33,16 +33,16 @@ export function rebase(state: WayState, seen: WayState): Rebase {
     lost.push(...[...partitions, ...members].map((each) => each.id));
   }
   const isNew = domains.some(({ id }) => state.domains.every((domain) => domain.id !== id));
-  if (isNew) steps.push(...domains.flatMap(standStill));
+  if (isNew) steps.push(...domains.flatMap(unchangedSteps));
   return { state: { ...state, closids: seen.closids, domains }, steps, lost };
 }
 
-function standStill({ id: domain, partitions, pool }: DomainState): Step[] {
+function unchangedSteps({ id: domain, partitions, pool }: DomainState): Step[] {
   const own = partitions.map(({ id, span }) => ({ domain, holder: id, from: span, to: span }));
   return pool === null ? own : [...own, { domain, holder: null, from: pool, to: pool }];
 }
 
-function giveWay(
+function shrinkToFit(
   start: DomainState,
   limits: PoolLimits,
 ): { domain: DomainState; steps: readonly Step[]; lost: readonly string[] } {

@@ -12,7 +12,7 @@ import { hasYielded, mayShare } from './yielding.ts';
 export type Slowdowns = readonly number[];
 
 /** The smallest gain, as a fraction of a run's duration, that justifies rewriting a mask. */
-export const LEAST_GAIN = 0.005;
+export const MIN_GAIN = 0.005;
 
 /**
  * The widened span of each partition that gains from spare ways, by id. Each gap, largest first, is divided between
@@ -33,7 +33,7 @@ export function spareSpans(
       return curve?.[Math.min(has + more, curve.length) - 1] ?? 1;
     };
     const none = costOf(below, 0) + costOf(above, 0);
-    let best = { up: 0, down: 0, cost: none - LEAST_GAIN };
+    let best = { up: 0, down: 0, cost: none - MIN_GAIN };
     for (let up = 0; up <= gap.count; up++) {
       for (let down = 0; up + down <= gap.count; down++) {
         const cost = costOf(below, up) + costOf(above, down);
@@ -58,7 +58,7 @@ function widen(wide: Map<string, Span>, id: string | undefined, how: (span: Span
 }
 
 /** Whether a partition may keep the widened `span` during and after the `steps` that lead to `domain`. */
-export function maySpare(id: string, span: Span, domain: DomainState, steps: readonly Step[]): boolean {
+export function mayKeepSpare(id: string, span: Span, domain: DomainState, steps: readonly Step[]): boolean {
   const own = domain.partitions.find((partition) => partition.id === id);
   if (own !== undefined && hasYielded(own)) return mayShare(id, span, domain, steps);
   if (own === undefined || intersect(spanMask(own.span), spanMask(span)) !== spanMask(own.span)) return false;

@@ -102,7 +102,7 @@ export interface Plan {
   readonly steps: readonly Step[];
 }
 
-export interface Loan extends Plan {
+export interface Allocation extends Plan {
   readonly id: string;
   /** Null if the run joined the pool. */
   readonly span: Span | null;

@@ -26,7 +26,7 @@ export const hasYielded = ({ span, wanted = 0 }: Partition): boolean => span.cou
 /**
  * Whether a best-effort request cannot get the ways it wants. It then shares with the existing ones from the start.
  */
-export function isCrowding(domain: DomainState, { ways, wanted }: WayRequest): boolean {
+export function isOvercommitted(domain: DomainState, { ways, wanted }: WayRequest): boolean {
   if (wanted === undefined) return false;
   if (ways < wanted) return true;
   const shared = domain.partitions.filter(hasYielded);
@@ -39,7 +39,10 @@ export function isCrowding(domain: DomainState, { ways, wanted }: WayRequest): b
  * Shrinks every best-effort holder to the minimum mask. Returns the same domain object if none can shrink. The steps
  * only narrow masks, so they are safe in any order.
  */
-export function makeYield(domain: DomainState): { readonly domain: DomainState; readonly steps: Step[] } {
+export function shrinkBestEffort(domain: DomainState): {
+  readonly domain: DomainState;
+  readonly steps: Step[];
+} {
   const { minBits } = domain;
   const hasMore =
     domain.partitions.some(({ span, wanted }) => wanted !== undefined && span.count > minBits) ||

@@ -12,12 +12,12 @@ import type { Step } from '../allocation/types.ts';
 import type { Accounts } from '../partitions/accounts.ts';
 import { HeldLease } from '../partitions/held-lease.ts';
 import type { Mount } from '../partitions/mount.ts';
-import type { MountKeeper } from '../partitions/mount-keeper.ts';
+import type { MountMonitor } from '../partitions/mount-monitor.ts';
 import { isAbsent } from '../partitions/survey.ts';
 import type { PartitionRequest } from '../partitions/types.ts';
 import type { CallDemand, Functions } from '../partitions/unowned-ways.ts';
 import type { Topology } from '../types.ts';
-import { cacheOf, heldCache } from './call-cache.ts';
+import { cacheOf, enforcedCache } from './call-cache.ts';
 import { Guarantees } from './guarantees.ts';
 import { Member, type MemberHost } from './member.ts';
 import { findStrays, groupOf, moveFamilies, moveInto, type PlacementParts } from './placement.ts';
@@ -26,7 +26,7 @@ import type { ClassMember, ClassRequest } from './types.ts';
 import { unenforcedCache } from './unenforced.ts';
 
 export interface CacheClassesDependencies extends PlacementParts {
-  readonly keeper: () => MountKeeper;
+  readonly monitor: () => MountMonitor;
   readonly accounts: Accounts;
   readonly topology: Topology;
   readonly clock: Clock;
@@ -65,12 +65,12 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   apply(member: Member): Promise<void> {
-    return this.#deps.keeper().alone(
+    return this.#deps.monitor().alone(
       (mount) => this.#settle(mount, member),
       () => {
         // With a mount, the next round tries again.
-        if (this.#deps.keeper().mount !== null) return;
-        this.#guarantees.count(member, this.#deps.keeper().reason);
+        if (this.#deps.monitor().mount !== null) return;
+        this.#guarantees.count(member, this.#deps.monitor().reason);
         if (member.isClosed) this.#members.delete(member);
       },
     );
@@ -80,7 +80,7 @@ export class CacheClasses implements Functions, MemberHost {
     if (member.isClosed) return;
     member.pids.add(pid);
     member.isInTransit = true;
-    const isInside = await this.#deps.keeper().alone(
+    const isInside = await this.#deps.monitor().alone(
       async (mount) => {
         if (!member.pids.has(pid)) return true;
         member.isInTransit = true;
@@ -99,8 +99,8 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   wake(member: Member): Promise<void> | null {
-    const { keeper, accounts } = this.#deps;
-    const { mount } = keeper();
+    const { monitor, accounts } = this.#deps;
+    const { mount } = monitor();
     const { domain } = member.request;
     const hadCalls = this.demandOf(domain).hasCalls;
     member.isActive = true;
@@ -108,7 +108,7 @@ export class CacheClasses implements Functions, MemberHost {
     if (mount === null) return null;
     const hasLeases = [...accounts.known(mount)].some((lease) => lease.domain === domain);
     if (member.lease === null && (hadCalls || !hasLeases)) return this.#waking.get(domain) ?? null;
-    const written = keeper()
+    const written = monitor()
       .alone((held) => held.rebalance(domain))
       .then(() => {
         if (this.#waking.get(domain) === written) this.#waking.delete(domain);
@@ -127,11 +127,11 @@ export class CacheClasses implements Functions, MemberHost {
     const here = [...this.#members].filter(({ request }) => request.domain === domain);
     const called = here.filter(({ isActive, home }) => isActive && !(home instanceof HeldLease));
     // Ways are also lent while processes move in or out, so that none of them waits in the reserve.
-    const lent = here.flatMap(({ lease, isActive, home, leaving }) =>
+    const idlePartitions = here.flatMap(({ lease, isActive, home, leaving }) =>
       lease !== null && (!isActive || home !== lease || leaving !== null) ? [lease.id] : [],
     );
     const curves = called.flatMap(({ request }) => request.curve ?? []);
-    return { hasCalls: called.length > 0, lent: new Set(lent), curves };
+    return { hasCalls: called.length > 0, idlePartitions: new Set(idlePartitions), curves };
   }
 
   onMasks(steps: readonly Step[] = []): void {
@@ -139,10 +139,10 @@ export class CacheClasses implements Functions, MemberHost {
       // A partition that is moved may be narrower on the way.
       for (const { holder, to } of steps) {
         if (to !== null && holder === member.lease?.id)
-          member.lower(heldCache('guaranteed', spanMask(to), this.#isEmulated));
+          member.lower(enforcedCache('guaranteed', spanMask(to), this.#isEmulated));
       }
       // In a new mount, all threads are in the root group.
-      if (this.#deps.keeper().mount === null) member.hasStrays = true;
+      if (this.#deps.monitor().mount === null) member.hasStrays = true;
       member.show(this.#cacheOf(member));
     }
   }
@@ -198,7 +198,7 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   #cacheOf(member: Member): CallCache {
-    const { mount } = this.#deps.keeper();
+    const { mount } = this.#deps.monitor();
     const cache = mount && cacheOf(member, mount.unowned, this.#isEmulated);
     return cache ?? unenforcedCache(member.request, this.#deps.topology);
   }

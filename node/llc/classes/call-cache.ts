@@ -5,7 +5,7 @@ import { HeldLease } from '../partitions/held-lease.ts';
 import type { UnownedWays } from '../partitions/unowned-ways.ts';
 import { type Home, least, type Member } from './member.ts';
 
-export function heldCache(which: CacheClass, mask: number, isEmulated: boolean): CallCache {
+export function enforcedCache(which: CacheClass, mask: number, isEmulated: boolean): CallCache {
   const enforcement = isEmulated ? 'emulated' : which === 'guaranteed' ? 'enforced' : 'shared';
   return { class: which, ways: popCount(mask), mask, enforcement };
 }
@@ -15,7 +15,7 @@ export function cacheOf(member: Member, unowned: UnownedWays, isEmulated: boolea
   const { request, home, leaving, hasStrays, isActive } = member;
   const cacheIn = (place: Home): CallCache | null => {
     const held = (which: CacheClass, mask: number | null = null) =>
-      mask === null || mask === 0 ? null : heldCache(which, mask, isEmulated);
+      mask === null || mask === 0 ? null : enforcedCache(which, mask, isEmulated);
     if (place instanceof HeldLease) {
       if (place.enforcement === 'unenforced') return null;
       // An idle guarantee takes its ways back before a call starts.

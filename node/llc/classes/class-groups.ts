@@ -80,7 +80,7 @@ export class ClassGroups {
   }
 
   /** Frees a CLOSID and a monitoring id. False if no class has any. */
-  async surrender(): Promise<boolean> {
+  async releaseOne(): Promise<boolean> {
     const [group] = REMOVAL_ORDER.flatMap((which) => this.get(which) ?? []);
     if (group === undefined) return false;
     this.#backoff = BACKOFF_ROUNDS;

@@ -84,7 +84,7 @@ export class Guarantees {
     // Set first, so that the root group keeps these ways until the processes have moved.
     holder.lease = lease;
     try {
-      await mount.lend(lease, null);
+      await mount.allocate(lease, null);
     } finally {
       if (mount.has(lease)) accounts.leases.add(lease);
       else holder.lease = null;

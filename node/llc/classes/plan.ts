@@ -32,12 +32,12 @@ export interface Sharing {
   /** Whether best-effort functions are being called there. They share the ways of best-effort runs and of the pool. */
   readonly hasCalls: boolean;
   /** The partitions of idle guarantees. */
-  readonly lent: ReadonlySet<string>;
+  readonly idlePartitions: ReadonlySet<string>;
 }
 
 /** Returns the ways that their holders have alone, including those that `steps` pass through. */
 export function ownedMask(domain: DomainState, sharing: Sharing, steps: readonly Step[] = []): number {
-  const open = new Set<string | null>(sharing.lent);
+  const open = new Set<string | null>(sharing.idlePartitions);
   if (sharing.hasCalls) {
     open.add(null);
     for (const { id, wanted } of domain.partitions) if (wanted !== undefined) open.add(id);
@@ -69,7 +69,7 @@ export function divideClasses(
 ): Record<BestEffortClass, Span> {
   const streaming = curves.filter((curve) => classOf(curve) === 'streaming');
   const sensitive = curves.filter((curve) => classOf(curve) === 'sensitive');
-  const costs = (members: readonly Curve[]) => costsTogether(members.map(appetiteFor), unowned.count);
+  const costs = (members: readonly Curve[]) => costsTogether(members.map(utilityCurveFor), unowned.count);
   const isContended = streaming.length > 0 && sensitive.length > 0;
   const best = isContended ? bestShares([costs(streaming), costs(sensitive)], unowned.count) : null;
   const few = Math.min(unowned.count, Math.max(minBits, STREAMING_WAYS, best?.shares[0] ?? 0));
@@ -88,12 +88,12 @@ export function divideClasses(
   };
 }
 
-const appetites = new WeakMap<Curve, Appetite>();
+const utilityCurves = new WeakMap<Curve, Appetite>();
 
-function appetiteFor(curve: Curve): Appetite {
-  const believed = { slowdown: curve.slowdowns, quantiles: [] };
+function utilityCurveFor(curve: Curve): Appetite {
+  const estimate = { slowdown: curve.slowdowns, quantiles: [] };
   const found =
-    appetites.get(curve) ?? appetiteOf(believed, curve.waiting, DEFAULT_MAX_SLOWDOWN, DEFAULT_PROMISE);
-  appetites.set(curve, found);
+    utilityCurves.get(curve) ?? appetiteOf(estimate, curve.waiting, DEFAULT_MAX_SLOWDOWN, DEFAULT_PROMISE);
+  utilityCurves.set(curve, found);
   return found;
 }

@@ -4,13 +4,13 @@
  */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
-import type { Yields } from '../partitions/types.ts';
+import type { BestEffortRequest } from '../partitions/types.ts';
 
 export interface ClassRequest {
   readonly taskId: string;
   readonly domain: number;
   /** The prediction for a typical call. Null without a curve, or if the function gains nothing from cache. */
-  readonly curve: (Yields & { readonly slowdowns: Slowdowns }) | null;
+  readonly curve: (BestEffortRequest & { readonly slowdowns: Slowdowns }) | null;
   /** Exclusive ways that the master has allocated, and the id of their record. Null for best effort. */
   readonly guarantee: { readonly id: string; readonly ways: number } | null;
 }

@@ -2,7 +2,7 @@
 import { formatMask, fullMask, intersect, lowestRun, popCount, unite, without } from '../masks.ts';
 import type { ControlGroup } from './groups.ts';
 import type { CompleteMachine, EmulatedDomain } from './machine.ts';
-import { HABITS } from './versions.ts';
+import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 export interface Schema {
   readonly name: string;
@@ -94,7 +94,7 @@ export class Controls {
       if (group.mode === 'shareable') shareable = unite(shareable, mask);
     }
     const all = unite(shareable, without(fullMask(this.#machine.ways), used));
-    const isCut = HABITS[this.#machine.kernel].cutsNewMasks || !this.#machine.sparseMasks;
+    const isCut = KERNEL_BEHAVIOURS[this.#machine.kernel].cutsNewMasks || !this.#machine.sparseMasks;
     return isCut ? lowestRun(all) : all;
   }
 
@@ -119,7 +119,7 @@ export class Controls {
   formatSchemata(closid: number): string {
     // Values are padded to the width of the widest resource's values.
     const widest = Math.max(Math.ceil(this.#machine.ways / 4), this.#machine.mba === null ? 0 : 3);
-    const width = HABITS[this.#machine.kernel].padsValues ? widest : 0;
+    const width = KERNEL_BEHAVIOURS[this.#machine.kernel].padsValues ? widest : 0;
     return this.#formatLines((schema, domain) => {
       const value = this.get(schema, domain, closid);
       if (schema.kind === 'bandwidth') return String(value).padStart(width);

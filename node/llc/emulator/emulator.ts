@@ -10,7 +10,7 @@ import { type Errno, ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import { LastCommandStatus, Rmids } from './groups.ts';
 import { MountedKernel } from './kernel.ts';
 import { type CompleteMachine, completeMachine, type EmulatedMachine } from './machine.ts';
-import { type EmulatorMemory, freeze, thaw } from './memory.ts';
+import { deserialize, type EmulatorMemory, serialize } from './memory.ts';
 import type { CounterSource, ProcessTable } from './processes.ts';
 import { type Directory, isDirectory, type Node, resolve, rootDirectory } from './tree.ts';
 
@@ -53,9 +53,9 @@ export class EmulatedResctrl implements ResctrlFs {
   readonly #online: Set<number>;
   #kernel: MountedKernel | null = null;
   /** The state as last saved; null until it is first loaded. */
-  #kept: string | null = null;
+  #saved: string | null = null;
   /** Serializes all operations, like the kernel's own mutex. */
-  readonly #turns = new Mutex();
+  readonly #mutex = new Mutex();
 
   constructor({ machine, cdp = false, limboMs = 0 }: EmulatorOptions, dependencies: EmulatorDependencies) {
     this.machine = completeMachine(machine);
@@ -153,22 +153,22 @@ export class EmulatedResctrl implements ResctrlFs {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#turns.done();
+    await this.#mutex.done();
   }
 
   /** Loads the state that an earlier process saved, before the first operation. */
-  async #recall(): Promise<void> {
-    if (this.#kept !== null || this.#dependencies.memory === NO_MEMORY) return;
-    this.#kept = (await this.#dependencies.memory.load()) ?? '';
-    if (this.#kernel !== null && this.#kept !== '') thaw(this.#kernel, this.#kept);
+  async #load(): Promise<void> {
+    if (this.#saved !== null || this.#dependencies.memory === NO_MEMORY) return;
+    this.#saved = (await this.#dependencies.memory.load()) ?? '';
+    if (this.#kernel !== null && this.#saved !== '') deserialize(this.#kernel, this.#saved);
   }
 
-  async #keep(): Promise<void> {
+  async #save(): Promise<void> {
     const { memory } = this.#dependencies;
     if (memory === NO_MEMORY) return;
-    const text = freeze(this.#kernel);
-    if (text === this.#kept) return;
-    this.#kept = text;
+    const text = serialize(this.#kernel);
+    if (text === this.#saved) return;
+    this.#saved = text;
     await memory.save(text);
   }
 
@@ -190,10 +190,10 @@ export class EmulatedResctrl implements ResctrlFs {
   }
 
   #run<T>(kind: 'reads' | 'changes', operation: string, work: () => Promise<Done<T> | Errno>): Promise<T> {
-    return this.#turns.take(async () => {
-      await this.#recall();
+    return this.#mutex.take(async () => {
+      await this.#load();
       const done = await work();
-      if (kind === 'changes') await this.#keep();
+      if (kind === 'changes') await this.#save();
       if (typeof done !== 'string') return done.value;
       const status = this.#kernel === null ? 'ok' : this.#status.read().trim();
       throw new ResctrlError(done, operation, status === 'ok' ? null : status);

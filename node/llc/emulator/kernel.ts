@@ -16,7 +16,7 @@ import {
 import type { CompleteMachine, EmulatedDomain } from './machine.ts';
 import type { CounterName, CounterSource, ProcessTable } from './processes.ts';
 import { TaskAssignments } from './tasks.ts';
-import { HABITS } from './versions.ts';
+import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 /** The size of the kernel's CLOSID bitmap. */
 const MAX_CLOSIDS = 32;
@@ -85,13 +85,13 @@ export class MountedKernel {
 
   /** Newer kernels clear the status before every operation on a group. */
   clearStatus(): void {
-    if (HABITS[this.parts.machine.kernel].clearsStatus) this.parts.status.clear();
+    if (KERNEL_BEHAVIOURS[this.parts.machine.kernel].clearsStatus) this.parts.status.clear();
   }
 
   makeControlGroup(name: string): Errno | null {
     this.clearStatus();
     // Older kernels allocate the RMID before the CLOSID, so a failed mkdir still sends an RMID to limbo.
-    const early = HABITS[this.parts.machine.kernel].takesRmidFirst ? this.#takeRmid() : null;
+    const early = KERNEL_BEHAVIOURS[this.parts.machine.kernel].takesRmidFirst ? this.#takeRmid() : null;
     if (typeof early === 'string') return early;
     const closid = this.#closids.take();
     if (closid === null) {
@@ -136,7 +136,7 @@ export class MountedKernel {
 
   /** Can also move the group, with its threads, to another control group. Call `tasks.settle()` first. */
   renameMonitorGroup(from: readonly string[], to: readonly string[]): Errno | null {
-    if (!HABITS[this.parts.machine.kernel].renamesMonitors) return 'EPERM';
+    if (!KERNEL_BEHAVIOURS[this.parts.machine.kernel].renamesMonitors) return 'EPERM';
     this.parts.status.clear();
     const refuse = (why: string): Errno => {
       this.parts.status.add(why);

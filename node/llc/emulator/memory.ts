@@ -30,7 +30,7 @@ interface SavedKernel {
 }
 
 /** Serializes the kernel's state. `kernel` is null if resctrl is not mounted. */
-export function freeze(kernel: MountedKernel | null): string {
+export function serialize(kernel: MountedKernel | null): string {
   if (kernel === null) return 'null';
   const saved: SavedKernel = {
     machine: kernel.parts.machine,
@@ -51,7 +51,7 @@ const saveGroup = ({ name, rmid, cpus }: Pick<Group, 'name' | 'rmid' | 'cpus'>):
 });
 
 /** Restores saved state into a freshly mounted kernel. State from a different machine or CDP mode is ignored. */
-export function thaw(kernel: MountedKernel, text: string): void {
+export function deserialize(kernel: MountedKernel, text: string): void {
   const saved = JSON.parse(text) as SavedKernel | null;
   if (saved === null || saved.cdp !== kernel.parts.cdp) return;
   if (JSON.stringify(saved.machine) !== JSON.stringify(kernel.parts.machine)) return;

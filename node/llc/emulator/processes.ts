@@ -40,7 +40,7 @@ export type CounterSource = (query: CounterQuery) => number | null | Promise<num
 /** Procfs is read synchronously, because on contended CPUs each trip through the thread pool takes milliseconds. */
 const READS_PER_TURN = 256;
 const PROC_SUPER_MAGIC = 0x9fa0;
-const MAX_KEPT = 1024;
+const MAX_CACHED = 1024;
 
 /** Reads this machine's real processes from procfs, for running whole nodes on the emulator. */
 export class ProcProcesses implements ProcessTable {
@@ -135,7 +135,7 @@ export function residentMemory(): CounterSource {
       sizes.reduce((sum, size) => sum + size, 0),
     );
     if (filled > 0 || !kept.has(key)) kept.set(key, filled);
-    if (kept.size > MAX_KEPT) kept.delete(kept.keys().next().value ?? '');
+    if (kept.size > MAX_CACHED) kept.delete(kept.keys().next().value ?? '');
     return kept.get(key) ?? 0;
   };
 }

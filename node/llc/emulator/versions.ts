@@ -2,11 +2,11 @@
 
 export type KernelVersion = '6.1' | '6.12' | '7.3';
 
-interface Habits {
+interface KernelBehaviour {
   /** Whether `info/L3/sparse_masks` exists. */
-  readonly tellsSparseMasks: boolean;
+  readonly reportsSparseMasks: boolean;
   /** A write to `tasks` takes several ids, separated by commas, or none. */
-  readonly takesTaskLists: boolean;
+  readonly acceptsTaskLists: boolean;
   readonly renamesMonitors: boolean;
   /** Whether values in `schemata` are padded to equal width. */
   readonly padsValues: boolean;
@@ -21,9 +21,9 @@ interface Habits {
   readonly mkdirInInfo: 'EPERM' | 'ENODEV';
 }
 
-const LINUX_6_1: Habits = {
-  tellsSparseMasks: false,
-  takesTaskLists: false,
+const LINUX_6_1: KernelBehaviour = {
+  reportsSparseMasks: false,
+  acceptsTaskLists: false,
   renamesMonitors: false,
   padsValues: true,
   cutsNewMasks: true,
@@ -33,15 +33,15 @@ const LINUX_6_1: Habits = {
   mkdirInInfo: 'EPERM',
 };
 
-const LINUX_6_12: Habits = {
+const LINUX_6_12: KernelBehaviour = {
   ...LINUX_6_1,
-  tellsSparseMasks: true,
-  takesTaskLists: true,
+  reportsSparseMasks: true,
+  acceptsTaskLists: true,
   renamesMonitors: true,
   takesRmidFirst: false,
 };
 
-export const HABITS: Readonly<Record<KernelVersion, Habits>> = {
+export const KERNEL_BEHAVIOURS: Readonly<Record<KernelVersion, KernelBehaviour>> = {
   '6.1': LINUX_6_1,
   '6.12': LINUX_6_12,
   '7.3': {

@@ -2,8 +2,8 @@
  * Accounts for a node's leases. Unenforced leases are counted by the allocator's rules: a cache-insensitive run takes
  * its share of a pool, and any other run its ways. They must consume capacity, or their number would be unbounded.
  */
-import { largestLoan } from '../allocation/allocator.ts';
-import { unpromisedWays } from '../allocation/domain.ts';
+import { largestAllocation } from '../allocation/allocator.ts';
+import { unreservedWays } from '../allocation/domain.ts';
 import { poolCapacity, sharedWays } from '../allocation/pool.ts';
 import { spanMask } from '../allocation/spans.ts';
 import type { PoolLimits, WayState } from '../allocation/types.ts';
@@ -11,7 +11,7 @@ import { bestEffortPartitions } from '../allocation/yielding.ts';
 import type { LlcDomain, Topology } from '../types.ts';
 import type { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
-import type { LentDomain, LentWays, PartitionRefusal } from './types.ts';
+import type { DomainAllocations, LeasedWays, PartitionRefusal } from './types.ts';
 
 export interface AccountsOptions {
   readonly topology: Pick<Topology, 'domains'>;
@@ -48,7 +48,7 @@ export class Accounts {
     }
     const domain = byId(mount.state.domains, domainId);
     if (domain === undefined) return 0;
-    const left = unpromisedWays(domain, limits) - counted;
+    const left = unreservedWays(domain, limits) - counted;
     return Math.max(0, Math.min(largestIn(mount.state, domainId), left));
   }
 
@@ -123,12 +123,12 @@ export class Accounts {
     return leases.filter((lease) => lease.domain === domain && lease.yields !== null);
   }
 
-  view(mount: Mount | null): LentDomain[] {
+  view(mount: Mount | null): DomainAllocations[] {
     const held = heldBy(mount);
     // Match `freeWays`: a released lease occupies its ways until the kernel has been updated.
-    const lent = [...this.known(mount)].filter((lease) => held.has(lease.id) || this.leases.has(lease));
+    const allocated = [...this.known(mount)].filter((lease) => held.has(lease.id) || this.leases.has(lease));
     return this.#domains(mount).map(({ id, ways, wayBytes }) => {
-      const leases = lent.filter(({ domain }) => domain === id).map(describe);
+      const leases = allocated.filter(({ domain }) => domain === id).map(describe);
       return {
         id,
         ways,
@@ -144,7 +144,7 @@ export class Accounts {
   #holdingOf(
     id: number,
     mount: Mount | null,
-  ): Pick<LentDomain, 'masks' | 'minWays' | 'partitions' | 'poolBandwidthPercent'> {
+  ): Pick<DomainAllocations, 'masks' | 'minWays' | 'partitions' | 'poolBandwidthPercent'> {
     const domain = mount === null ? undefined : byId(mount.state.domains, id);
     if (mount === null || domain === undefined) {
       const ways = byId(this.#options.topology.domains, id)?.ways ?? 0;
@@ -177,7 +177,7 @@ function byId<T extends Pick<LlcDomain, 'id'>>(domains: readonly T[], wanted: nu
 function largestIn(state: WayState, domainId: number): number {
   const found = known.get(state) ?? new Map<number, number>();
   known.set(state, found);
-  const largest = found.get(domainId) ?? largestLoan(state, domainId);
+  const largest = found.get(domainId) ?? largestAllocation(state, domainId);
   found.set(domainId, largest);
   return largest;
 }
@@ -204,10 +204,10 @@ function describe({
   sensitive,
   hold,
   mask,
-  trail,
+  counters,
   overcommitted,
-}: HeldLease): LentWays {
-  const occupancyBytes = trail.summary().occupancyBytes?.last ?? null;
+}: HeldLease): LeasedWays {
+  const occupancyBytes = counters.summary().occupancyBytes?.last ?? null;
   return {
     runId,
     attempt,
@@ -221,7 +221,7 @@ function describe({
 }
 
 /** Total occupancy in bytes; null if no lease has a reading. */
-function sumOf(leases: readonly LentWays[]): number | null {
+function sumOf(leases: readonly LeasedWays[]): number | null {
   const counted = leases.map(({ occupancyBytes }) => occupancyBytes).filter((bytes) => bytes !== null);
   return counted.length === 0 ? null : counted.reduce((sum, bytes) => sum + bytes, 0);
 }

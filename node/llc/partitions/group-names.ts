@@ -29,7 +29,7 @@ export class GroupNames {
   }
 
   /** Whether any of the groups belong to another fsched node on this machine. */
-  hasKin(groups: readonly string[]): boolean {
+  hasSiblingNode(groups: readonly string[]): boolean {
     return groups.some((group) => group.startsWith(FAMILY) && !this.isOurs(group));
   }
 }

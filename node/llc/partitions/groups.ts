@@ -16,12 +16,12 @@ import { unenforced } from './types.ts';
 /** Why the kernel cannot create a group: no CLOSID, no monitoring id (RMID), or all free RMIDs are in limbo. */
 export type Shortage = 'CLOSID' | 'RMID' | 'LIMBO';
 
-export type Carried =
+export type WriteOutcome =
   | { readonly ok: true }
   /** `broken` lists the holders whose previous mask could not be restored either. */
   | { readonly ok: false; readonly cause: unknown; readonly broken: readonly (string | null)[] };
 
-export interface OurGroupsParts {
+export interface OwnGroupsParts {
   readonly fs: ResctrlFs;
   readonly logger: Logger;
   readonly topology: ResctrlTopology;
@@ -29,33 +29,33 @@ export interface OurGroupsParts {
   readonly pool: string;
   readonly limits: PoolLimits;
   /** Removes the group of a best-effort cache class. False if there is none. */
-  readonly makeRoom: () => Promise<boolean>;
+  readonly freeGroup: () => Promise<boolean>;
   /** Returns a partitioned run's memory bandwidth limit in percent, or null for none. Null if limits are disabled. */
   readonly percentFor: ((lease: HeldLease) => number | null) | null;
 }
 
-export class OurGroups {
-  readonly #parts: OurGroupsParts;
+export class OwnGroups {
+  readonly #parts: OwnGroupsParts;
   /** Whether the pool's group may exist. */
   hasPool = false;
   readonly table = new GroupTable();
   /** By domain: the mask of a pool that also fills idle ways. */
   readonly widePools = new Map<number, Span>();
 
-  constructor(parts: OurGroupsParts) {
+  constructor(parts: OwnGroupsParts) {
     this.#parts = parts;
   }
 
   /** Creates a group. Returns `there` if it already exists, which is normal for the pool. */
   async make(group: string): Promise<'made' | 'there' | Shortage> {
-    const { fs, pool, makeRoom } = this.#parts;
+    const { fs, pool, freeGroup } = this.#parts;
     try {
       await fs.mkdir(group);
     } catch (error) {
       if (!(error instanceof ResctrlError)) throw error;
       if (error.code === 'EEXIST') return 'there';
       if (error.code === 'EBUSY') return 'LIMBO';
-      if (error.code === 'ENOSPC' && (await makeRoom())) return this.make(group);
+      if (error.code === 'ENOSPC' && (await freeGroup())) return this.make(group);
       // The status may contain older lines; only the last belongs to this command.
       if (error.code === 'ENOSPC')
         return /Out of RMIDs\s*$/.test(error.lastCmdStatus ?? '') ? 'RMID' : 'CLOSID';
@@ -131,7 +131,11 @@ export class OurGroups {
    * @param before the state that the steps start from
    * @param domains the online domains; a group gets the reserve in each one where it has no ways
    */
-  async carry(before: WayState, domains: readonly DomainState[], steps: readonly Step[]): Promise<Carried> {
+  async applyPlan(
+    before: WayState,
+    domains: readonly DomainState[],
+    steps: readonly Step[],
+  ): Promise<WriteOutcome> {
     const pools = new Map(before.domains.map(({ id, pool }) => [id, pool]));
     const done: Step[] = [];
     try {
@@ -186,7 +190,7 @@ export class OurGroups {
     const { fs, topology, percentFor } = this.#parts;
     const wanted = percentFor?.(lease) ?? null;
     if (wanted === null || lease.group === null) return;
-    const held = await holdableBandwidth(wanted, fs, topology);
+    const held = await enforceableBandwidth(wanted, fs, topology);
     if (!held.ok || held.value === UNLIMITED_PERCENT) return;
     const isSet = await this.#limit(lease.group, held.value, (domain) => domain === lease.domain);
     if (isSet) lease.bandwidthPercent = held.value;
@@ -232,11 +236,11 @@ export async function compare(
     // A missing domain has just gone offline, which the next maintenance round handles.
     if (actual === wanted || actual === undefined) continue;
     const found = `domain ${domain} has mask ${formatMask(actual)}, not ${formatMask(wanted)}`;
-    lease.become(unenforced(`another program changed ${group}: ${found}`));
+    lease.setStatus(unenforced(`another program changed ${group}: ${found}`));
   }
   // Check the control group only: runs that share a process each have a monitor group, but a thread is in just one.
   const strays = await strayThreads(fs, group, pids, threadsOf);
-  if (strays.length > 0) lease.become(outside(strays));
+  if (strays.length > 0) lease.setStatus(outside(strays));
 }
 
 /** A group gets the reserve in each domain where it has no ways. */
@@ -256,13 +260,13 @@ async function readBandwidth(fs: ResctrlFs, group: string) {
 }
 
 /** Adjusts the pool's limits to what the machine supports. Warns if a pool or run bandwidth limit is unsupported. */
-export async function holdable(
+export async function enforceableLimits(
   limits: PoolLimits,
-  { fs, topology, logger, percentFor }: Pick<OurGroupsParts, 'fs' | 'topology' | 'logger' | 'percentFor'>,
+  { fs, topology, logger, percentFor }: Pick<OwnGroupsParts, 'fs' | 'topology' | 'logger' | 'percentFor'>,
 ): Promise<PoolLimits> {
   const { bandwidthPercent: wanted } = limits;
   if (wanted === null && percentFor === null) return limits;
-  const held = await holdableBandwidth(wanted ?? UNLIMITED_PERCENT, fs, topology);
+  const held = await enforceableBandwidth(wanted ?? UNLIMITED_PERCENT, fs, topology);
   if (percentFor !== null && !held.ok) logger.warn({}, `runs have no bandwidth limit: ${held.error}`);
   if (wanted === null) return limits;
   if (held.ok) return { ...limits, bandwidthPercent: held.value };
@@ -274,7 +278,7 @@ export async function holdable(
  * Raises a limit in percent to the hardware's minimum, and rounds it up to its granularity. Fails with a message if
  * the machine has no percentage-based memory bandwidth allocation (MBA).
  */
-async function holdableBandwidth(
+async function enforceableBandwidth(
   wanted: number,
   fs: ResctrlFs,
   { mba }: Pick<ResctrlTopology, 'mba'>,

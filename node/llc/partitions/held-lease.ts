@@ -6,11 +6,17 @@ import type { Enforcement } from '../../../protocols/schema/run.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
 import type { WayState } from '../allocation/types.ts';
-import { CounterTrail } from './counter-trail.ts';
-import { ENFORCED, type Lease, type PartitionRequest, type Standing, type Yields } from './types.ts';
+import { CounterHistory } from './counter-history.ts';
+import {
+  type BestEffortRequest,
+  ENFORCED,
+  type EnforcementStatus,
+  type Lease,
+  type PartitionRequest,
+} from './types.ts';
 
 /** A run's time is attributed to a width only if the lease had that width for at least this share of the samples. */
-const USUAL = 0.8;
+const USUAL_WIDTH_SHARE = 0.8;
 
 const STRENGTH: Readonly<Record<Enforcement, number>> = { unenforced: 0, shared: 1, enforced: 2 };
 
@@ -29,9 +35,9 @@ export class HeldLease implements Lease {
   /** False once the kernel has refused a wider mask. */
   mayWiden = true;
   /** Null unless it is a best-effort lease that yields its ways. */
-  readonly yields: Yields | null;
+  readonly yields: BestEffortRequest | null;
   readonly exclusive: boolean;
-  readonly trail = new CounterTrail();
+  readonly counters = new CounterHistory();
   /** Processes that entered. */
   readonly pids = new Set<number>();
   /** Whether a process entered since the last verification. Its children may not have been moved yet. */
@@ -55,12 +61,12 @@ export class HeldLease implements Lease {
   readonly #widths = new Map<number, number>();
   readonly #emulated: boolean;
   /** The ways originally requested, before any were yielded. */
-  readonly #asked: number;
+  readonly #requestedWays: number;
   #hasShared = false;
   #group: string | null = null;
   #hold: Hold = 'counted';
-  #standing: Standing = { enforcement: 'unenforced', reason: 'its ways are not allocated yet' };
-  #recorded: Standing | null = null;
+  #status: EnforcementStatus = { enforcement: 'unenforced', reason: 'its ways are not allocated yet' };
+  #recorded: EnforcementStatus | null = null;
 
   /** @param emulated see `PartitionManagerOptions` */
   constructor(id: string, request: PartitionRequest, emulated = false) {
@@ -75,7 +81,7 @@ export class HeldLease implements Lease {
     this.slowdowns = request.slowdowns ?? null;
     this.yields = request.yields ?? null;
     this.exclusive = request.exclusive === true;
-    this.#asked = request.ways;
+    this.#requestedWays = request.ways;
   }
 
   /** @throws TypeError for a lease from another implementation */
@@ -102,25 +108,25 @@ export class HeldLease implements Lease {
   }
 
   get enforcement(): Enforcement {
-    return this.standing.enforcement;
+    return this.status.enforcement;
   }
 
   get reason(): string | null {
-    return this.standing.reason;
+    return this.status.reason;
   }
 
-  get standing(): Standing {
-    return this.#told(this.#standing);
+  get status(): EnforcementStatus {
+    return this.#reported(this.#status);
   }
 
-  get recorded(): Standing {
-    return this.#told(this.#recorded ?? this.#standing);
+  get recorded(): EnforcementStatus {
+    return this.#reported(this.#recorded ?? this.#status);
   }
 
   /** Records a process. From the first one on, the weakest enforcement is tracked. */
   entered(pid: number): void {
     this.pids.add(pid);
-    this.#recorded ??= this.#standing;
+    this.#recorded ??= this.#status;
   }
 
   overcommit(host: HeldLease | null): void {
@@ -136,31 +142,31 @@ export class HeldLease implements Lease {
     this.wide = host.wide;
   }
 
-  join(hold: Hold, group: string, monitor: string | null, standing: Standing): void {
+  join(hold: Hold, group: string, monitor: string | null, status: EnforcementStatus): void {
     this.#hold = hold;
     this.#group = group;
     this.monitor = monitor;
-    this.become(standing);
+    this.setStatus(status);
   }
 
-  become(standing: Standing): void {
-    this.#standing = standing;
+  setStatus(status: EnforcementStatus): void {
+    this.#status = status;
     const weaker =
-      this.#recorded !== null && STRENGTH[standing.enforcement] < STRENGTH[this.#recorded.enforcement];
-    if (weaker) this.#recorded = standing;
+      this.#recorded !== null && STRENGTH[status.enforcement] < STRENGTH[this.#recorded.enforcement];
+    if (weaker) this.#recorded = status;
   }
 
   /** Marks a partition as shared for the given reason, or with null as exclusive. */
   share(reason: string | null): void {
-    if (this.hold !== 'partition' || this.#standing.enforcement === 'unenforced') return;
-    this.become(reason === null ? ENFORCED : { enforcement: 'shared', reason });
+    if (this.hold !== 'partition' || this.#status.enforcement === 'unenforced') return;
+    this.setStatus(reason === null ? ENFORCED : { enforcement: 'shared', reason });
     if (reason !== null) this.#hasShared = true;
   }
 
   /** Detaches it from its group and marks it as unenforced. */
   lose(reason: string): void {
     this.leave();
-    this.become({ enforcement: 'unenforced', reason });
+    this.setStatus({ enforcement: 'unenforced', reason });
   }
 
   /** Detaches it from its group without changing its enforcement status. */
@@ -184,12 +190,12 @@ export class HeldLease implements Lease {
     // Its effective share of ways that others also filled is unknown.
     if (this.#hasShared) return null;
     const all = [...this.#widths];
-    if (all.every(([width]) => width === this.#asked)) return null;
-    const looks = all.reduce((sum, [, count]) => sum + count, 0);
-    return all.find(([, count]) => count >= USUAL * looks)?.[0] ?? 0;
+    if (all.every(([width]) => width === this.#requestedWays)) return null;
+    const samples = all.reduce((sum, [, count]) => sum + count, 0);
+    return all.find(([, count]) => count >= USUAL_WIDTH_SHARE * samples)?.[0] ?? 0;
   }
 
-  #told({ enforcement, reason }: Standing): Standing {
+  #reported({ enforcement, reason }: EnforcementStatus): EnforcementStatus {
     if (!this.#emulated) return { enforcement, reason };
     const why = reason === null ? '' : ` (${reason})`;
     return {
@@ -200,7 +206,7 @@ export class HeldLease implements Lease {
 }
 
 /** Updates each lease's mask from the allocator's state, and each best-effort lease's remaining ways. */
-export function showMasks(
+export function updateMasks(
   leases: ReadonlyMap<string, HeldLease>,
   { domains }: WayState,
   widePools: ReadonlyMap<number, Span>,

@@ -3,7 +3,7 @@ import { formatMask, popCount } from '../masks.ts';
 import { type ResctrlFs, readIfThere } from '../resctrl/port.ts';
 import { parseSchemata } from '../resctrl/schemata.ts';
 import type { GroupNames } from './group-names.ts';
-import type { RootNote } from './root-group.ts';
+import type { RootMaskStore } from './root-group.ts';
 import { listGroups, type Masks, readMasks } from './survey.ts';
 
 export interface Leftovers {
@@ -14,7 +14,11 @@ export interface Leftovers {
 
 export const isClean = ({ groups, narrowed }: Leftovers): boolean => groups.length + narrowed.size === 0;
 
-export async function findLeftovers(fs: ResctrlFs, names: GroupNames, note: RootNote): Promise<Leftovers> {
+export async function findLeftovers(
+  fs: ResctrlFs,
+  names: GroupNames,
+  note: RootMaskStore,
+): Promise<Leftovers> {
   const all = await listGroups(fs);
   const groups = all.filter((name) => names.isOurs(name));
   // Beside the groups of others, the root group may have to stay narrow.

@@ -19,15 +19,15 @@ import type { Shortage } from './groups.ts';
 import { mustShare } from './guests.ts';
 import { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
-import { MountKeeper, type MountKeeperDependencies } from './mount-keeper.ts';
+import { MountMonitor, type MountMonitorDependencies } from './mount-monitor.ts';
 import {
+  type EnforcementStatus,
   type Lease,
   type PartitionRefusal,
   type PartitionRequest,
   type Partitions,
   type PartitionsView,
   STOPPING,
-  type Standing,
   unenforced,
 } from './types.ts';
 
@@ -52,7 +52,7 @@ export interface PartitionManagerOptions {
   readonly emulated?: boolean;
 }
 
-export interface PartitionManagerDependencies extends Omit<MountKeeperDependencies, 'names' | 'functions'> {
+export interface PartitionManagerDependencies extends Omit<MountMonitorDependencies, 'names' | 'functions'> {
   readonly clock: Clock;
   /** The peer id, whose hash is part of each group name. */
   readonly nodeId: string;
@@ -80,7 +80,7 @@ export class PartitionManager implements Partitions {
   readonly #dependencies: PartitionManagerDependencies;
   readonly #names: GroupNames;
   readonly #accounts: Accounts;
-  readonly #keeper: MountKeeper;
+  readonly #monitor: MountMonitor;
   readonly #classes: CacheClasses;
   /** The best observed lower bound on one CPU's memory bandwidth, in bytes per second; 0 before any observation. */
   #cpuBandwidth = 0;
@@ -99,10 +99,10 @@ export class PartitionManager implements Partitions {
     this.#classes = new CacheClasses(this.#options, {
       ...dependencies,
       accounts: this.#accounts,
-      keeper: () => this.#keeper,
+      monitor: () => this.#monitor,
       newLease: (request) => new HeldLease(this.#newId(request), request),
     });
-    this.#keeper = new MountKeeper(
+    this.#monitor = new MountMonitor(
       { ...this.#options, limits, percentFor },
       { ...dependencies, names: this.#names, functions: this.#classes },
     );
@@ -110,8 +110,8 @@ export class PartitionManager implements Partitions {
 
   /** Succeeds without resctrl too, and then polls until it is mounted. */
   async start(): Promise<void> {
-    if (this.#keeper.state !== 'new') return;
-    await this.#once(() => this.#keeper.open());
+    if (this.#monitor.state !== 'new') return;
+    await this.#once(() => this.#monitor.open());
     if (this.#stopped !== null) return;
     const { maintenanceMs } = this.#options;
     this.#cancelTimer = this.#dependencies.clock.every(maintenanceMs, () => void this.maintain());
@@ -139,14 +139,14 @@ export class PartitionManager implements Partitions {
     return succeed(lease);
   }
 
-  async enter(lease: Lease, pid: number): Promise<Standing> {
+  async enter(lease: Lease, pid: number): Promise<EnforcementStatus> {
     const held = HeldLease.of(lease);
     const first = held.pids.size === 0;
     this.#classes.forget(pid);
     await this.#readBack(held, (mount) => mount.enter(held, pid));
     held.entered(pid);
     if (first) await this.#sample(held, 'begin');
-    return held.standing;
+    return held.status;
   }
 
   async release(lease: Lease): Promise<void> {
@@ -155,7 +155,7 @@ export class PartitionManager implements Partitions {
     held.released = true;
     this.#accounts.leases.delete(held);
     // `maintain` retries if this fails.
-    await this.#keeper.alone(async (mount) => {
+    await this.#monitor.alone(async (mount) => {
       await mount.refresh();
       await mount.release(held);
       await mount.promoteAll();
@@ -167,7 +167,7 @@ export class PartitionManager implements Partitions {
     const held = HeldLease.of(lease);
     held.noteWidth();
     await this.#sample(held);
-    return held.trail.summary();
+    return held.counters.summary();
   }
 
   joinClass(request: ClassRequest): ClassMember {
@@ -175,7 +175,7 @@ export class PartitionManager implements Partitions {
   }
 
   view(): PartitionsView {
-    const { state, mount, reason } = this.#keeper;
+    const { state, mount, reason } = this.#monitor;
     const domains = this.#accounts.view(mount);
     return {
       state: state === 'new' ? 'lost' : state,
@@ -187,8 +187,8 @@ export class PartitionManager implements Partitions {
   /** Runs one maintenance round, as the timer does. */
   maintain(): Promise<void> {
     return this.#once(async () => {
-      if (this.#keeper.state === 'lost') await this.#keeper.open();
-      await this.#keeper.alone(async (mount) => {
+      if (this.#monitor.state === 'lost') await this.#monitor.open();
+      await this.#monitor.alone(async (mount) => {
         await mount.refresh();
         for (const lease of mount.leases) if (lease.released) await mount.release(lease);
         await this.#classes.maintain(mount);
@@ -218,8 +218,8 @@ export class PartitionManager implements Partitions {
     const { clock } = this.#dependencies;
     for (let tries = 1; ; tries++) {
       const wait = tries > limboTries ? SHORTAGE.LIMBO : null;
-      const answer = await this.#keeper.alone<PartitionRefusal | 'limbo' | null>(
-        (mount) => this.#lend(mount, lease, wait),
+      const answer = await this.#monitor.alone<PartitionRefusal | 'limbo' | null>(
+        (mount) => this.#allocateIn(mount, lease, wait),
         (reason) => this.#count(lease, reason),
       );
       if (answer !== 'limbo') return answer;
@@ -229,7 +229,7 @@ export class PartitionManager implements Partitions {
     }
   }
 
-  async #lend(
+  async #allocateIn(
     mount: Mount,
     lease: HeldLease,
     wait: string | null,
@@ -243,7 +243,7 @@ export class PartitionManager implements Partitions {
     }
     if (!(await mount.addGuest(lease))) {
       lease.overcommit(null);
-      lease.become({
+      lease.setStatus({
         enforcement: 'shared',
         reason: 'all ways are allocated, so it runs in the system reserve',
       });
@@ -264,15 +264,15 @@ export class PartitionManager implements Partitions {
       mount,
     );
     if (full !== null && this.#accounts.counted(mount).length > 0) return full;
-    let lent = await mount.lend(lease, wait);
-    if (lent.kind === 'short' && wait === null) {
-      if (lent.of === 'LIMBO') return 'limbo';
-      lent = await mount.lend(lease, SHORTAGE[lent.of]);
+    let allocation = await mount.allocate(lease, wait);
+    if (allocation.kind === 'short' && wait === null) {
+      if (allocation.of === 'LIMBO') return 'limbo';
+      allocation = await mount.allocate(lease, SHORTAGE[allocation.of]);
     }
-    if (lent.kind === 'short') return this.#count(lease, SHORTAGE[lent.of]);
-    if (lent.kind === 'failed') return this.#count(lease, lent.reason);
-    if (lent.kind === 'refused') {
-      const { code, message } = lent.refusal;
+    if (allocation.kind === 'short') return this.#count(lease, SHORTAGE[allocation.of]);
+    if (allocation.kind === 'failed') return this.#count(lease, allocation.reason);
+    if (allocation.kind === 'refused') {
+      const { code, message } = allocation.refusal;
       const isFull = code === 'NO_WAYS' || code === 'POOL_FULL' || lease.exclusive;
       return isFull ? { code: 'FULL', message } : this.#count(lease, message);
     }
@@ -282,7 +282,7 @@ export class PartitionManager implements Partitions {
 
   /** Grants a lease without enforcement. */
   #count(lease: HeldLease, reason: string): PartitionRefusal | null {
-    const refusal = this.#refuse(lease) ?? this.#accounts.count(lease, reason, this.#keeper.mount);
+    const refusal = this.#refuse(lease) ?? this.#accounts.count(lease, reason, this.#monitor.mount);
     if (refusal !== null) return refusal;
     const { runId, attempt } = lease;
     this.#dependencies.logger.warn({ runId, attempt, reason }, 'partition is not enforced');
@@ -290,18 +290,18 @@ export class PartitionManager implements Partitions {
   }
 
   #refuse(lease: HeldLease): PartitionRefusal | null {
-    const isClosed = this.#stopped !== null || this.#keeper.state === 'new';
-    return isClosed ? STOPPING : this.#accounts.refuse(lease, this.#keeper.mount);
+    const isClosed = this.#stopped !== null || this.#monitor.state === 'new';
+    return isClosed ? STOPPING : this.#accounts.refuse(lease, this.#monitor.mount);
   }
 
   /** Runs `work` for one lease. On failure the lease is marked as unenforced, because its state is unknown. */
   #readBack(lease: HeldLease, work: (mount: Mount) => Promise<void>): Promise<void> {
-    return this.#keeper.alone(
+    return this.#monitor.alone(
       async (mount) => {
         if (mount.has(lease)) await work(mount);
       },
       (reason) => {
-        if (lease.group !== null) lease.become(unenforced(`it could not be read back: ${reason}`));
+        if (lease.group !== null) lease.setStatus(unenforced(`it could not be read back: ${reason}`));
       },
     );
   }
@@ -313,7 +313,7 @@ export class PartitionManager implements Partitions {
       const counters = await readOccupancy(fs, lease.monitor);
       const own = counters.find(({ domain }) => domain === lease.domain);
       if (own === undefined) return;
-      lease.trail[as](clock.monotonicMs(), own);
+      lease.counters[as](clock.monotonicMs(), own);
       this.#learn(lease);
     } catch (error) {
       if (!(error instanceof ResctrlError)) throw error;
@@ -327,10 +327,10 @@ export class PartitionManager implements Partitions {
    * kept busy is unknown, so its traffic is divided by all CPUs of the domain. That is a lower bound, so limits err
    * high.
    */
-  #learn({ domain, bandwidthPercent, trail }: HeldLease): void {
+  #learn({ domain, bandwidthPercent, counters }: HeldLease): void {
     const cpus = this.#dependencies.topology.domains.find(({ id }) => id === domain)?.cpus.length ?? 0;
     if (bandwidthPercent !== null || cpus === 0) return;
-    this.#cpuBandwidth = Math.max(this.#cpuBandwidth, trail.bandwidth / cpus);
+    this.#cpuBandwidth = Math.max(this.#cpuBandwidth, counters.bandwidth / cpus);
   }
 
   #percentFor({ neededBandwidth: needed }: HeldLease): number | null {
@@ -341,19 +341,19 @@ export class PartitionManager implements Partitions {
   async #stop(): Promise<void> {
     this.#cancelTimer();
     await this.#round;
-    await this.#keeper.alone((mount) => mount.close());
-    this.#keeper.stop();
-    for (const lease of this.#accounts.leases) if (lease.group !== null) lease.lose(this.#keeper.reason);
+    await this.#monitor.alone((mount) => mount.close());
+    this.#monitor.stop();
+    for (const lease of this.#accounts.leases) if (lease.group !== null) lease.lose(this.#monitor.reason);
     await this.#dependencies.fs[Symbol.asyncDispose]();
   }
 
   /** Adds a suffix if necessary, because two leases can briefly have the same run id and attempt number. */
   #newId({ runId, attempt }: PartitionRequest): string {
     const name = this.#names.of(runId, attempt);
-    const taken = new Set([...this.#accounts.known(this.#keeper.mount)].map(({ id }) => id));
-    for (let twin = 1; ; twin++) {
-      const id = twin === 1 ? name : `${name}-${twin}`;
-      if (!taken.has(id) && !this.#keeper.mount?.groups.has(id)) return id;
+    const taken = new Set([...this.#accounts.known(this.#monitor.mount)].map(({ id }) => id));
+    for (let suffix = 1; ; suffix++) {
+      const id = suffix === 1 ? name : `${name}-${suffix}`;
+      if (!taken.has(id) && !this.#monitor.mount?.groups.has(id)) return id;
     }
   }
 }

@@ -4,11 +4,11 @@
  * operations share the rules for ordering mask writes.
  */
 import type { Logger } from '../../lib/ports.ts';
-import { giveBack, handOver, lend, promote, shareAll } from '../allocation/allocator.ts';
+import { allocate, promote, release, shareAll, transfer } from '../allocation/allocator.ts';
 import { compact, resize } from '../allocation/rearrange.ts';
 import { rebase } from '../allocation/rebase.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
-import { maySpare } from '../allocation/spare.ts';
+import { mayKeepSpare } from '../allocation/spare.ts';
 import type { DomainState, PoolLimits, Refusal, Step, WayState } from '../allocation/types.ts';
 import { hasYielded } from '../allocation/yielding.ts';
 import type { ClassGroup } from '../classes/class-groups.ts';
@@ -17,10 +17,10 @@ import { intersect, unite } from '../masks.ts';
 import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { GroupNames } from './group-names.ts';
-import { compare, holdable, OurGroups, type OurGroupsParts, type Shortage } from './groups.ts';
+import { compare, enforceableLimits, OwnGroups, type OwnGroupsParts, type Shortage } from './groups.ts';
 import { chooseHost, guestsOf } from './guests.ts';
-import { type HeldLease, showMasks } from './held-lease.ts';
-import { RootGroup, type RootNote } from './root-group.ts';
+import { type HeldLease, updateMasks } from './held-lease.ts';
+import { RootGroup, type RootMaskStore } from './root-group.ts';
 import { spareOf, whyShared } from './spare-of.ts';
 import {
   isAbsent,
@@ -43,21 +43,21 @@ import {
 import { ENFORCED, unenforced } from './types.ts';
 import { type Functions, UnownedWays } from './unowned-ways.ts';
 
-export interface MountParts extends Pick<OurGroupsParts, 'percentFor'> {
+export interface MountParts extends Pick<OwnGroupsParts, 'percentFor'> {
   readonly fs: ResctrlFs;
   readonly logger: Logger;
   readonly topology: ResctrlTopology;
   readonly names: GroupNames;
   readonly functions: Functions;
   /** Preserves the root group's mask across a crash. */
-  readonly note: RootNote;
+  readonly note: RootMaskStore;
   readonly threadsOf: ThreadsOf;
   readonly listFamilies: ListFamilies;
   readonly limits: PoolLimits;
   readonly reserveWays: number;
 }
 
-export type Lent =
+export type AllocationOutcome =
   | { readonly kind: 'lent' }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   | { readonly kind: 'short'; readonly of: Shortage }
@@ -69,7 +69,7 @@ export class Mount {
   readonly topology: ResctrlTopology;
   readonly unowned: UnownedWays;
   readonly #parts: MountParts;
-  readonly #groups: OurGroups;
+  readonly #groups: OwnGroups;
   readonly #root: RootGroup;
   readonly #leases = new Map<string, HeldLease>();
   #state: WayState;
@@ -80,8 +80,8 @@ export class Mount {
     this.#parts = parts;
     this.#root = root;
     this.unowned = new UnownedWays(root, parts);
-    this.unowned.hasKin = names.hasKin(seen.foreign);
-    this.#groups = new OurGroups({ ...parts, pool: names.pool, makeRoom: () => this.#makeRoom() });
+    this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
+    this.#groups = new OwnGroups({ ...parts, pool: names.pool, freeGroup: () => this.#freeGroup() });
     this.#state = openState(seen, parts, root);
   }
 
@@ -96,9 +96,9 @@ export class Mount {
     }
     if (before.ours.size > 0)
       logger.info({ groups: [...before.ours], tasks }, 'stale resctrl groups removed');
-    const lives = { ours: before.ours.size > 0, kin: names.hasKin(before.foreign) };
-    const root = await RootGroup.open(parts, before.root, lives);
-    const limits = await holdable(parts.limits, parts);
+    const traces = { ours: before.ours.size > 0, hasSiblingNode: names.hasSiblingNode(before.foreign) };
+    const root = await RootGroup.open(parts, before.root, traces);
+    const limits = await enforceableLimits(parts.limits, parts);
     const mount = new Mount({ ...parts, limits }, root, await survey(fs, topology, names));
     await mount.#growRoot();
     return mount;
@@ -126,10 +126,10 @@ export class Mount {
     const { fs, topology, names } = this.#parts;
     const seen = await survey(fs, topology, names);
     this.#root.seen(seen.root);
-    this.unowned.hasKin = names.hasKin(seen.foreign);
-    const { classes, hasKin } = this.unowned;
+    this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
+    const { classes, hasSiblingNode } = this.unowned;
     // Another node cannot narrow a class before it allocates ways.
-    if (hasKin) for (const group of classes.all) await classes.remove(group);
+    if (hasSiblingNode) for (const group of classes.all) await classes.remove(group);
     this.#parts.functions.onMasks();
     this.#groups.hasPool = seen.ours.has(names.pool);
     const known = new Set([names.pool, ...this.groups, ...classes.all.map(({ name }) => name)]);
@@ -137,32 +137,32 @@ export class Mount {
     for (const group of seen.ours) if (!known.has(group)) await removeGroup(fs, group);
     if (this.#leases.size === 0) {
       await this.#groups.removePool();
-      if (!hasKin) this.#root.adopt();
+      if (!hasSiblingNode) this.#root.adopt();
       this.#state = openState(seen, this.#parts, this.#root);
       // Other programs may have released ways that the root group originally had.
-      if (!hasKin) await this.#growRoot();
+      if (!hasSiblingNode) await this.#growRoot();
       return;
     }
     await this.#dropVanished(seen.ours);
-    await this.#giveWay(seen);
+    await this.#rebase(seen);
     await this.#fit();
   }
 
   /** Returns the group of a best-effort class, and creates it if a CLOSID is spare. Null stands for the root group. */
   async classGroup(which: BestEffortClass): Promise<ClassGroup | null> {
-    const { classes, hasKin } = this.unowned;
+    const { classes, hasSiblingNode } = this.unowned;
     if (which === 'shared' && !this.unowned.isRootRestricted(this.#state.domains)) return null;
     // One CLOSID is kept for the pool.
     const spare = this.#state.closids - 1 - this.groups.size - classes.all.length;
-    if (classes.get(which) === null && spare > 0 && !hasKin) {
+    if (classes.get(which) === null && spare > 0 && !hasSiblingNode) {
       await classes.create(which);
       if (classes.get(which) !== null) await this.#fit();
     }
     return classes.get(which) ?? (which === 'shared' ? null : this.classGroup('shared'));
   }
 
-  async #makeRoom(): Promise<boolean> {
-    const isFreed = await this.unowned.classes.surrender();
+  async #freeGroup(): Promise<boolean> {
+    const isFreed = await this.unowned.classes.releaseOne();
     this.#parts.functions.onMasks();
     return isFreed;
   }
@@ -172,15 +172,15 @@ export class Mount {
     const ways = Math.max(wanted, this.topology.minWays);
     const plan = ways === lease.ways ? null : resize(this.#state, lease.domain, lease.id, ways);
     if (plan === null) return;
-    if ((await this.#carryOut(plan.state, plan.steps)) === null) lease.ways = ways;
+    if ((await this.#applyPlan(plan.state, plan.steps)) === null) lease.ways = ways;
     await this.rebalance(lease.domain);
   }
 
   /** @param wait why the lease must wait in the pool even if a CLOSID appears to be free */
-  async lend(lease: HeldLease, wait: string | null): Promise<Lent> {
+  async allocate(lease: HeldLease, wait: string | null): Promise<AllocationOutcome> {
     const { id, domain, ways, sensitive, yields } = lease;
     const asked = { id, domain, ways, sensitive, wait: wait !== null };
-    const answer = lend(this.#state, yields === null ? asked : { ...asked, wanted: yields.wanted });
+    const answer = allocate(this.#state, yields === null ? asked : { ...asked, wanted: yields.wanted });
     if (!answer.ok) return { kind: 'refused', refusal: answer.error };
     const { span, state, steps } = answer.value;
     if (span === null && lease.exclusive) {
@@ -207,19 +207,19 @@ export class Mount {
       const reason = sensitive ? needs : 'it does not benefit from dedicated cache';
       lease.join('pool', pool, await this.#groups.makeMonitor(id), { enforcement: 'shared', reason });
     }
-    this.#showMasks();
+    this.#updateMasks();
     await this.#unconfine(domain);
     await this.#growRoot();
     // A partition that has yielded has only a minimal mask, so widen it now instead of in the next round.
     if (this.#state.domains.some((each) => each.id === domain && each.partitions.some(hasYielded)))
-      await this.#lendSpareOf(domain);
+      await this.#distributeSpare(domain);
     return { kind: 'lent' };
   }
 
   /** Carries out a plan that creates a partition, and gives up the claimed group if that fails. */
   async #create({ id }: HeldLease, next: WayState, steps: readonly Step[]): Promise<string | null> {
     const { table } = this.#groups;
-    const failure = await this.#carryOut(next, steps).catch((error: unknown) => {
+    const failure = await this.#applyPlan(next, steps).catch((error: unknown) => {
       table.delete(id);
       throw error;
     });
@@ -235,7 +235,7 @@ export class Mount {
     if (!host?.group) return false;
     if (host.hold === 'partition') {
       const plan = shareAll(this.#state, lease.domain);
-      if ((await this.#carryOut(plan.state, plan.steps)) !== null) return false;
+      if ((await this.#applyPlan(plan.state, plan.steps)) !== null) return false;
       await this.#groups.unlimitRun(host);
       // The group's counters no longer belong to one run.
       host.monitor = null;
@@ -246,7 +246,7 @@ export class Mount {
       reason: 'it shares ways with other best-effort runs',
     });
     this.#leases.set(lease.id, lease);
-    await this.#lendSpareOf(lease.domain);
+    await this.#distributeSpare(lease.domain);
     return true;
   }
 
@@ -256,16 +256,16 @@ export class Mount {
     await this.#leaveGroup(lease);
     const [heir, ...others] = guestsOf(lease, this.leases);
     if (heir !== undefined) {
-      this.#state = handOver(this.#state, lease.id, heir.id);
+      this.#state = transfer(this.#state, lease.id, heir.id);
       this.#groups.table.rename(lease.id, heir.id);
       heir.succeed(lease);
       for (const guest of others) guest.host = heir;
     } else if (lease.host === null) {
       await this.#groups.vacate(lease.id, lease.domain, this.#state.domains);
       lease.wide = null;
-      const plan = giveBack(this.#state, lease.id);
+      const plan = release(this.#state, lease.id);
       const steps = plan.steps.filter(({ holder }) => holder !== lease.id);
-      await this.#carryOut(plan.state, steps, true);
+      await this.#applyPlan(plan.state, steps, true);
     }
     this.#leases.delete(lease.id);
     lease.leave();
@@ -315,9 +315,9 @@ export class Mount {
       if ((await this.#create(lease, up.state, up.steps.slice(0, own))) !== null) continue;
       const monitor = lease.monitor;
       const all = monitor === null || (await emptyInto(fs, monitor, group));
-      await this.#carryOut(up.state, up.steps.slice(own), true);
+      await this.#applyPlan(up.state, up.steps.slice(own), true);
       if (monitor !== null) await removeGroup(fs, monitor);
-      lease.trail.restart();
+      lease.counters.restart();
       const reason = 'not all of its threads could be moved into its partition';
       lease.join('partition', group, group, all ? ENFORCED : unenforced(reason));
       await this.#groups.limitRun(lease);
@@ -328,9 +328,9 @@ export class Mount {
   /** Divides a domain's unowned ways among the root group, the cache classes and adjacent partitions. */
   async rebalance(domain: number): Promise<void> {
     // The root group is left to the node that has partitions.
-    if (this.unowned.hasKin && this.#leases.size === 0) return;
+    if (this.unowned.hasSiblingNode && this.#leases.size === 0) return;
     await this.#unconfine(domain);
-    await this.#lendSpareOf(domain);
+    await this.#distributeSpare(domain);
   }
 
   /** Moves partitions only if calls would otherwise be left with the reserve, because a move costs warm lines. */
@@ -339,10 +339,10 @@ export class Mount {
     const plan =
       domain !== undefined && this.unowned.isConfined(domain) ? compact(this.#state, domain) : null;
     if (plan?.state.domains.some((each) => each.id === id && !this.unowned.isConfined(each)))
-      await this.#carryOut(plan.state, plan.steps);
+      await this.#applyPlan(plan.state, plan.steps);
   }
 
-  async #lendSpareOf(id: number): Promise<void> {
+  async #distributeSpare(id: number): Promise<void> {
     const domain = this.#state.domains.find((each) => each.id === id);
     if (domain === undefined) return;
     const leases = this.leases.filter((lease) => lease.domain === id);
@@ -356,7 +356,7 @@ export class Mount {
     );
     for (const lease of changed) await this.#widen(lease, spans.get(lease.id) ?? null);
     await this.#groups.widenPool(this.#state, id, pool);
-    this.#showMasks();
+    this.#updateMasks();
     for (const lease of leases)
       lease.share(whyShared(lease, beside.get(lease.id) ?? 0) ?? this.unowned.whyShared(lease));
   }
@@ -378,7 +378,7 @@ export class Mount {
     const own = domains.flatMap(({ partitions }) => partitions).find(({ id }) => id === lease.id)?.span;
     if (own === undefined || sameSpan(lease.wide, wide)) return;
     const step = { domain: lease.domain, holder: lease.id, from: lease.wide ?? own, to: wide ?? own };
-    const carried = await this.#groups.carry(this.#state, domains, [step]);
+    const carried = await this.#groups.applyPlan(this.#state, domains, [step]);
     if (!carried.ok) throw carried.cause;
     lease.wide = wide;
   }
@@ -395,7 +395,7 @@ export class Mount {
     await unlessVanished(fs, group, async () => {
       const path = monitor === null || monitor === group ? [group] : [group, monitor];
       const strays = await moveProcess(fs, path, pid, threadsOf);
-      if (strays.length > 0) lease.become(outside(strays));
+      if (strays.length > 0) lease.setStatus(outside(strays));
     });
     await this.#verify(lease, [pid]);
   }
@@ -436,32 +436,32 @@ export class Mount {
    * Writes a plan's masks. Returns null on success, or the error message. On failure nothing changes, except that
    * `anyway` adopts the next state regardless.
    */
-  async #carryOut(next: WayState, steps: readonly Step[], anyway = false): Promise<string | null> {
+  async #applyPlan(next: WayState, steps: readonly Step[], anyway = false): Promise<string | null> {
     const before = this.#state;
     try {
-      await this.#takeBackSpare(next, steps);
+      await this.#reclaimSpare(next, steps);
       await this.#fit((domain) => this.unowned.ownedIn(domain, steps), next);
     } catch (error) {
       if (isAbsent(error)) throw error;
       if (anyway) this.#state = next;
       return messageOf(error);
     }
-    const carried = await this.#groups.carry(before, next.domains, steps);
+    const carried = await this.#groups.applyPlan(before, next.domains, steps);
     if (!carried.ok && isAbsent(carried.cause)) throw carried.cause;
     if (carried.ok || anyway) this.#state = next;
-    this.#showMasks(steps);
+    this.#updateMasks(steps);
     if (carried.ok) return null;
     const { cause, broken } = carried;
     this.#parts.logger.warn({ err: cause, broken }, 'cache masks could not be rewritten');
     for (const lease of this.leases) {
       if (broken.includes(lease.hold === 'partition' ? (lease.host ?? lease).id : null))
-        lease.become(unenforced(`its mask could not be restored: ${messageOf(cause)}`));
+        lease.setStatus(unenforced(`its mask could not be restored: ${messageOf(cause)}`));
     }
     return messageOf(cause);
   }
 
   /** Withdraws spare ways before they are allocated to others or any partition moves. */
-  async #takeBackSpare({ domains }: WayState, steps: readonly Step[]): Promise<void> {
+  async #reclaimSpare({ domains }: WayState, steps: readonly Step[]): Promise<void> {
     for (const [id, wide] of this.#groups.widePools) {
       const isTaken = domains.every(
         (each) => each.id !== id || intersect(each.foreignMask, spanMask(wide)) !== 0,
@@ -475,7 +475,7 @@ export class Mount {
       const { id, wide } = lease;
       if (wide === null) continue;
       const domain = domains.find((each) => each.id === lease.domain);
-      if (domain === undefined || !maySpare(id, wide, domain, steps)) await this.#setWide(lease, null);
+      if (domain === undefined || !mayKeepSpare(id, wide, domain, steps)) await this.#setWide(lease, null);
     }
   }
 
@@ -487,16 +487,16 @@ export class Mount {
       this.#groups.table.delete(lease.id);
       lease.lose(`another program removed ${group}`);
       this.#parts.logger.warn({ group, runId: lease.runId }, 'a group was removed by another program');
-      const plan = giveBack(this.#state, lease.id);
+      const plan = release(this.#state, lease.id);
       // If the pool's group is gone, this loop drops each of its members in turn.
       const steps = hold === 'partition' ? plan.steps.filter(({ holder }) => holder !== lease.id) : [];
-      await this.#carryOut(plan.state, steps, true);
+      await this.#applyPlan(plan.state, steps, true);
     }
   }
 
-  async #giveWay(seen: Survey): Promise<void> {
+  async #rebase(seen: Survey): Promise<void> {
     const plan = rebase(this.#state, openState(seen, this.#parts, this.#root));
-    await this.#carryOut(plan.state, plan.steps, true);
+    await this.#applyPlan(plan.state, plan.steps, true);
     for (const lease of this.leases.filter((each) => plan.lost.includes((each.host ?? each).id))) {
       this.#leases.delete(lease.id);
       this.#groups.table.delete(lease.id);
@@ -512,17 +512,17 @@ export class Mount {
   async #tidy(): Promise<void> {
     if (this.#state.domains.every(({ members }) => members.length === 0)) await this.#groups.removePool();
     await this.#growRoot();
-    this.#showMasks();
+    this.#updateMasks();
   }
 
-  #showMasks(steps: readonly Step[] = []): void {
-    showMasks(this.#leases, this.#state, this.#groups.widePools);
+  #updateMasks(steps: readonly Step[] = []): void {
+    updateMasks(this.#leases, this.#state, this.#groups.widePools);
     this.#parts.functions.onMasks(steps);
   }
 
   /** Moves the root group and the cache classes to the ways that are neither owned now nor `comingIn` a domain of `next`. */
   async #fit(
-    comingIn: (domain: DomainState) => number = () => 0,
+    incomingWays: (domain: DomainState) => number = () => 0,
     next: WayState = this.#state,
   ): Promise<void> {
     await this.unowned.fit(next.domains, (domain) => {
@@ -533,7 +533,7 @@ export class Mount {
         ({ wide }) => wide,
         this.#groups.widePools.get(domain.id),
       );
-      return [this.unowned.ownedIn(now), spare, comingIn(domain)].reduce(unite);
+      return [this.unowned.ownedIn(now), spare, incomingWays(domain)].reduce(unite);
     });
     for (const lease of this.leases) {
       const reason = this.unowned.whyShared(lease);

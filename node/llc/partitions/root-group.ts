@@ -16,7 +16,7 @@ import { parseSchemata } from '../resctrl/schemata.ts';
 import { type Masks, schemataOf } from './survey.ts';
 
 /** Stores text that survives a crash of the node but not a reboot. */
-export interface RootNote {
+export interface RootMaskStore {
   load(): Promise<string | null>;
   /** Atomic. Null deletes the note. */
   save(text: string | null): Promise<void>;
@@ -25,14 +25,14 @@ export interface RootNote {
 interface RootGroupParts {
   readonly fs: ResctrlFs;
   readonly topology: ResctrlTopology;
-  readonly note: RootNote;
+  readonly note: RootMaskStore;
 }
 
-export interface EarlierLives {
+export interface ExistingGroups {
   /** Whether groups of this node exist. */
   readonly ours: boolean;
   /** Whether another node may have narrowed the root group. */
-  readonly kin: boolean;
+  readonly hasSiblingNode: boolean;
 }
 
 export class RootGroup {
@@ -53,12 +53,17 @@ export class RootGroup {
     this.#noted = noted;
   }
 
-  static async open(parts: RootGroupParts, now: Masks, { ours, kin }: EarlierLives): Promise<RootGroup> {
+  static async open(
+    parts: RootGroupParts,
+    now: Masks,
+    { ours, hasSiblingNode }: ExistingGroups,
+  ): Promise<RootGroup> {
     const noted = await parts.note.load();
     const [original, ...left] = parseSchemata(noted ?? '').map(({ values }) => values);
     const full = fullMask(parts.topology.ways);
     const wanted = [...now].map(([id, mask]): [number, number] => {
-      const isNarrowed = kin || (left.length === 0 ? ours : left.some((masks) => masks.get(id) === mask));
+      const isNarrowed =
+        hasSiblingNode || (left.length === 0 ? ours : left.some((masks) => masks.get(id) === mask));
       return [id, isNarrowed ? (original?.get(id) ?? full) : mask];
     });
     return new RootGroup(parts, new Map(wanted), now, noted);
@@ -97,9 +102,9 @@ export class RootGroup {
       );
     const changed = this.#changedBy(masks);
     // Save the note first, with both the old and the new masks, because a crash may leave either in place.
-    if (changed.size > 0) await this.#keepNote(new Map([...this.#now, ...changed]), this.#now);
+    if (changed.size > 0) await this.#saveMasks(new Map([...this.#now, ...changed]), this.#now);
     await this.#write(changed);
-    if (this.#isWhole(this.#now) || this.#noted === null) await this.#keepNote(this.#now);
+    if (this.#isWhole(this.#now) || this.#noted === null) await this.#saveMasks(this.#now);
   }
 
   #isWhole(masks: Masks): boolean {
@@ -118,7 +123,7 @@ export class RootGroup {
   }
 
   /** Saves the original masks and `left` in schemata format. The note is deleted if they are all equal. */
-  async #keepNote(...left: readonly Masks[]): Promise<void> {
+  async #saveMasks(...left: readonly Masks[]): Promise<void> {
     const isWhole = left.every((masks) => this.#isWhole(masks));
     const text = isWhole
       ? null
@@ -130,7 +135,7 @@ export class RootGroup {
 }
 
 /** @param path of a file in the data directory of the node */
-export function fileNote(path: string): RootNote {
+export function fileMaskStore(path: string): RootMaskStore {
   const boot = `${readBootId()}\n`;
   return {
     async load() {

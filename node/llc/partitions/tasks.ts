@@ -1,6 +1,6 @@
 /** Moves threads between groups. A write to `tasks` moves one thread, and its later children inherit the group. */
 import { inGroup, nullIf, type ResctrlFs } from '../resctrl/port.ts';
-import { type Standing, unenforced } from './types.ts';
+import { type EnforcementStatus, unenforced } from './types.ts';
 
 /** Ids of the living threads of a process; none when it is gone. */
 export type ThreadsOf = (pid: number) => Promise<readonly number[]>;
@@ -82,6 +82,6 @@ export async function emptyInto(fs: ResctrlFs, from: string, to: string): Promis
   return false;
 }
 
-export function outside(tids: readonly number[]): Standing {
+export function outside(tids: readonly number[]): EnforcementStatus {
   return unenforced(`threads ${tids.join(', ')} of the run are outside of its group`);
 }

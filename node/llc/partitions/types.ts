@@ -14,7 +14,7 @@ import type { Slowdowns } from '../allocation/spare.ts';
 import type { ClassMember, ClassRequest } from '../classes/types.ts';
 
 /** Describes a best-effort run, which gives up its ways when there are too few for all. */
-export interface Yields {
+export interface BestEffortRequest {
   /** Ways that it would have if there were enough. */
   readonly wanted: number;
   /** The share of its time spent waiting for memory even with the whole cache. */
@@ -34,7 +34,7 @@ export interface PartitionRequest {
   /** Predicted slowdown with 1, 2, … ways, relative to the whole cache. Without it, the run gets no spare ways. */
   readonly slowdowns?: Slowdowns | undefined;
   /** Present for a best-effort run. Without it, the ways are guaranteed. */
-  readonly yields?: Yields | undefined;
+  readonly yields?: BestEffortRequest | undefined;
   /** Refuse the request instead of putting it in the pool when no CLOSID or RMID is free. @default false */
   readonly exclusive?: boolean | undefined;
 }
@@ -50,18 +50,18 @@ export const STOPPING: PartitionRefusal = {
   message: 'this node is not allocating cache now',
 };
 
-export interface Standing {
+export interface EnforcementStatus {
   readonly enforcement: Enforcement;
   /** Why enforcement is not `enforced`. */
   readonly reason: string | null;
 }
 
-export const ENFORCED: Standing = { enforcement: 'enforced', reason: null };
+export const ENFORCED: EnforcementStatus = { enforcement: 'enforced', reason: null };
 
-export const unenforced = (reason: string): Standing => ({ enforcement: 'unenforced', reason });
+export const unenforced = (reason: string): EnforcementStatus => ({ enforcement: 'unenforced', reason });
 
 /** The ways allocated to one attempt. Its fields are live, because a lease can be promoted, moved or lost. */
-export interface Lease extends Standing {
+export interface Lease extends EnforcementStatus {
   readonly runId: string;
   readonly attempt: number;
   readonly domain: number;
@@ -75,7 +75,7 @@ export interface Lease extends Standing {
   /** Its partition's memory bandwidth limit; null if there is none. */
   readonly bandwidthPercent: number | null;
   /** The weakest enforcement since a process entered, to record with the run. Until then, the current enforcement. */
-  readonly recorded: Standing;
+  readonly recorded: EnforcementStatus;
   /**
    * If it had spare ways, its width for nearly all of its life, or 0 if that varied too much. Null if it always had
    * `ways`, or if it shared them.
@@ -84,17 +84,17 @@ export interface Lease extends Standing {
 }
 
 /** A domain's capacity and leases. */
-export interface LentDomain extends Omit<DomainCapacity, 'cpus'> {
-  readonly leases: readonly LentWays[];
+export interface DomainAllocations extends Omit<DomainCapacity, 'cpus'> {
+  readonly leases: readonly LeasedWays[];
 }
 
-export type LentWays = Omit<RunShare, 'domain'>;
+export type LeasedWays = Omit<RunShare, 'domain'>;
 
 export interface PartitionsView {
   readonly state: 'holding' | 'lost' | 'counting' | 'stopped';
   /** Why nothing is enforced. */
   readonly reason: string | null;
-  readonly domains: readonly LentDomain[];
+  readonly domains: readonly DomainAllocations[];
 }
 
 export interface Partitions extends AsyncDisposable {
@@ -103,7 +103,7 @@ export interface Partitions extends AsyncDisposable {
   stop(): Promise<void>;
   acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>>;
   /** Moves a process into the lease's group and verifies it. Best called before the process's first instruction. */
-  enter(lease: Lease, pid: number): Promise<Standing>;
+  enter(lease: Lease, pid: number): Promise<EnforcementStatus>;
   /** Idempotent. The lease's enforcement status stays readable. */
   release(lease: Lease): Promise<void>;
   /** Samples the counters and summarizes the lease's life so far. A released lease returns its earlier samples. */

@@ -9,13 +9,13 @@ import type { Topology } from '../types.ts';
 import { Accounts } from './accounts.ts';
 import { HeldLease } from './held-lease.ts';
 import {
+  type EnforcementStatus,
   type Lease,
   type PartitionRefusal,
   type PartitionRequest,
   type Partitions,
   type PartitionsView,
   STOPPING,
-  type Standing,
 } from './types.ts';
 
 export interface UnenforcedPartitionsOptions {
@@ -73,7 +73,7 @@ export class UnenforcedPartitions implements Partitions {
     return succeed(lease);
   }
 
-  async enter(lease: Lease, _pid: number): Promise<Standing> {
+  async enter(lease: Lease, _pid: number): Promise<EnforcementStatus> {
     return lease.recorded;
   }
 
@@ -82,7 +82,7 @@ export class UnenforcedPartitions implements Partitions {
   }
 
   async observe(lease: Lease): Promise<CacheUse> {
-    return HeldLease.of(lease).trail.summary();
+    return HeldLease.of(lease).counters.summary();
   }
 
   joinClass(request: ClassRequest): ClassMember {

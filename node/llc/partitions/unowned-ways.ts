@@ -1,5 +1,5 @@
 /** Keeps the root group and the best-effort cache classes on the ways that nobody owns. */
-import { lendableMask } from '../allocation/domain.ts';
+import { allocatableMask } from '../allocation/domain.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
 import { ClassGroups, type ClassGroupsParts } from '../classes/class-groups.ts';
@@ -20,13 +20,13 @@ export interface Functions {
   onMasks(steps?: readonly Step[]): void;
 }
 
-const NO_DEMAND: CallDemand = { hasCalls: false, lent: new Set(), curves: [] };
+const NO_DEMAND: CallDemand = { hasCalls: false, idlePartitions: new Set(), curves: [] };
 
 export class UnownedWays {
   readonly root: RootGroup;
   readonly classes: ClassGroups;
   /** Whether another node has groups here. It would take shared ways back from the root group, so none are shared. */
-  hasKin = false;
+  hasSiblingNode = false;
   readonly #functions: Functions;
 
   constructor(root: RootGroup, parts: ClassGroupsParts & { readonly functions: Functions }) {
@@ -36,7 +36,7 @@ export class UnownedWays {
   }
 
   demandOf(domain: number): CallDemand {
-    return this.hasKin ? NO_DEMAND : this.#functions.demandOf(domain);
+    return this.hasSiblingNode ? NO_DEMAND : this.#functions.demandOf(domain);
   }
 
   ownedIn(domain: DomainState, steps: readonly Step[] = []): number {
@@ -70,7 +70,7 @@ export class UnownedWays {
 
   /** Whether the operator keeps the root group off ways that functions may use, so that it cannot be their class. */
   isRootRestricted(domains: readonly DomainState[]): boolean {
-    return domains.some((domain) => without(lendableMask(domain), this.root.original(domain.id)) !== 0);
+    return domains.some((domain) => without(allocatableMask(domain), this.root.original(domain.id)) !== 0);
   }
 
   /** Whether calls have only the reserve, although there are other unowned ways. */
@@ -78,7 +78,7 @@ export class UnownedWays {
     if (!this.demandOf(domain.id).hasCalls) return false;
     const owned = this.ownedIn(domain);
     const unowned = spanMask(unownedSpan(domain, fullMask(domain.ways), owned));
-    return without(unowned, spanMask(domain.reserve)) === 0 && without(lendableMask(domain), owned) !== 0;
+    return without(unowned, spanMask(domain.reserve)) === 0 && without(allocatableMask(domain), owned) !== 0;
   }
 
   /** Writes the masks that differ. `ownedOf` must include ways that are about to be given to a partition. */

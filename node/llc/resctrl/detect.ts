@@ -66,14 +66,14 @@ export async function detectResctrl(options: DetectOptions = {}): Promise<Detect
   const parameters = parseBootParameters(cmdline ?? '');
   const found = parseMounts(mounts ?? '');
   const mount = found.find(({ point }) => point === wanted) ?? found[0];
-  if (mount !== undefined) return judgeMount(mount, prefix, cpu, parameters);
+  if (mount !== undefined) return checkMount(mount, prefix, cpu, parameters);
   const known = /^(?:nodev)?\s+resctrl$/m.test(filesystems ?? '');
-  if (cpu.model === 'arm') return judgeMpam(wanted, known, options.sysfsRoot ?? '/sys');
-  return judgeUnmounted(wanted, known, cpu, parameters);
+  if (cpu.model === 'arm') return checkMpam(wanted, known, options.sysfsRoot ?? '/sys');
+  return checkUnmounted(wanted, known, cpu, parameters);
 }
 
 /** MPAM has no flag in cpuinfo. The kernel registers resctrl only after it has found usable MPAM controls. */
-async function judgeMpam(root: string, known: boolean, sysfsRoot: string): Promise<Detection> {
+async function checkMpam(root: string, known: boolean, sysfsRoot: string): Promise<Detection> {
   if (known) return notMounted(root);
   const tables = await readdir(join(sysfsRoot, 'firmware/acpi/tables')).catch((): string[] => []);
   if (!tables.includes('MPAM')) {
@@ -92,7 +92,7 @@ function notMounted(root: string): Detection {
   return { kind: 'not-mounted', root, message };
 }
 
-async function judgeMount(
+async function checkMount(
   { point, options }: Mount,
   prefix: string,
   cpu: Cpu,
@@ -130,7 +130,7 @@ async function judgeMount(
   return { kind: 'usable', root, cdp, message };
 }
 
-function judgeUnmounted(root: string, known: boolean, cpu: Cpu, parameters: ReadonlySet<string>): Detection {
+function checkUnmounted(root: string, known: boolean, cpu: Cpu, parameters: ReadonlySet<string>): Detection {
   const allocates = cpu.flags.has('cat_l3') || cpu.model === 'haswell-x';
   if (!allocates) {
     const virtual = cpu.flags.has('hypervisor')

@@ -15,7 +15,7 @@ export interface OuterLock {
 
 export class ResctrlLock {
   readonly #outer: OuterLock | null;
-  readonly #turns = new Mutex();
+  readonly #mutex = new Mutex();
 
   /** @param outer null if no other program can access the filesystem */
   constructor(outer: OuterLock | null = null) {
@@ -27,7 +27,7 @@ export class ResctrlLock {
    * still serialized within this process. Rejects if either callback throws, or if the lock was lost meanwhile.
    */
   hold<T>(work: () => Promise<T>, refused: (cause: unknown) => T = rethrow): Promise<T> {
-    return this.#turns.take(async () => {
+    return this.#mutex.take(async () => {
       try {
         await this.#outer?.acquire();
       } catch (cause) {

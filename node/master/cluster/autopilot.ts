@@ -78,7 +78,7 @@ export class Autopilot {
       self: status.id,
       configuration: status.configuration,
       maxVoters: this.#options.voters,
-      answering: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
+      responsive: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
       members: [
         ...this.#deps.stateStore.members().map(({ id, mayVote }) => {
           return { ...memberToPlan(status, id, mayVote), isGone: isGone(id) };

@@ -94,7 +94,8 @@ export class LevelRaiser {
     const heard = statusCache.get(id);
     // An unresponsive member may be in the middle of a rollback, so its last notice does not count.
     const isFresh =
-      heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silenceMs(stateStore.members().length);
+      heard !== undefined &&
+      clock.monotonicMs() - heard.receivedAtMs <= silenceMs(stateStore.members().length);
     return isFresh ? advertisedLevel(heard.notice) : BASE_LEVEL;
   }
 }

@@ -19,7 +19,7 @@ import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { isTokenFault, TOKEN_ADVICE } from '../../lib/token-advice.ts';
-import { Allowance } from '../../mesh/allowance.ts';
+import { TokenBucket } from '../../mesh/token-bucket.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { isDialable } from '../../net/addresses.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -62,11 +62,11 @@ const NOT_AGAIN =
 
 export class JoinHandler {
   readonly #deps: JoinHandlerDependencies;
-  readonly #changes: Allowance;
+  readonly #changes: TokenBucket;
 
   constructor(dependencies: JoinHandlerDependencies) {
     this.#deps = dependencies;
-    this.#changes = new Allowance(CHANGES, dependencies);
+    this.#changes = new TokenBucket(CHANGES, dependencies);
   }
 
   /**

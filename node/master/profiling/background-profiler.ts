@@ -5,7 +5,7 @@
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../lib/ports.ts';
-import { type DomainOffer, isFit } from '../../scheduler/capacity/offers.ts';
+import { type DomainOffer, fitsNow } from '../../scheduler/capacity/offers.ts';
 import {
   BenchmarkService,
   type BenchmarkServiceDependencies,
@@ -63,7 +63,7 @@ export class BackgroundProfiler {
       stateStore.onApplied(() => {
         if (stateStore.queueLength > 0) this.#current?.abort();
       }),
-      statusCache.onHeard(() => {
+      statusCache.onReceived(() => {
         if (this.#current && this.#isInTheWay()) this.#current.abort();
       }),
     ];
@@ -92,7 +92,7 @@ export class BackgroundProfiler {
     const { domains, statusCache } = this.#deps;
     return domains().filter(
       (domain) =>
-        statusCache.get(domain.node)?.notice.profilers.includes('cachegrind') && isFit(domain, ONE_WAY),
+        statusCache.get(domain.node)?.notice.profilers.includes('cachegrind') && fitsNow(domain, ONE_WAY),
     );
   }
 

@@ -104,7 +104,7 @@ export class Demands {
     )
       return true;
     return shares
-      .processRoom(tenantOf(demand))
+      .processHeadroom(tenantOf(demand))
       .some(({ tenant, room }) => room < 0 && returned((spec) => isWithin(tenantOf(spec), tenant)) < -room);
   }
 
@@ -118,7 +118,7 @@ export class Demands {
     return (
       shares.obstacle({ ...waiting, ways: needed }) !== null &&
       shares
-        .processRoom(tenantOf(waiting))
+        .processHeadroom(tenantOf(waiting))
         .some(({ tenant, room }) => room < needed && isWithin(tenantOf(holder), tenant))
     );
   }
@@ -161,7 +161,7 @@ export class Demands {
     return (
       this.#deps.shares.obstacle(demand) ??
       this.#deps.limits.obstacle(demand) ??
-      this.#deps.scheduler.whyNot(demand).why
+      this.#deps.scheduler.explainUnplaced(demand).why
     );
   }
 

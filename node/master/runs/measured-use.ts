@@ -12,7 +12,7 @@ import { keyOf } from '../../scheduler/capacity/offers.ts';
 import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/demand.ts';
 import type { Measurements } from '../../scheduler/types.ts';
 import { reservedCpus, roundCpus } from '../../state/cpus.ts';
-import { type Lent, NOTHING_LENT, type Placement } from '../../state/lent-ways.ts';
+import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../state/lent-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
@@ -121,14 +121,14 @@ export class MeasuredUse implements Measurements {
   /**
    * By domain: the measured CPUs of the runs in progress minus their assigned CPUs. The difference may be negative.
    */
-  on(node: NodeId): ReadonlyMap<number, Lent> {
-    const corrections = new Map<number, Lent>();
+  on(node: NodeId): ReadonlyMap<number, Allocated> {
+    const corrections = new Map<number, Allocated>();
     for (const { demand, placement, count } of this.#groups.get(node)?.values() ?? []) {
       if (!this.#estimates.has(demand.taskId)) continue;
       const whole = reservedCpus(demand);
       const more = (this.needOf(demand)?.cpus ?? whole) - (placement.cpus ?? whole);
       const cpus = (corrections.get(placement.domain)?.cpus ?? 0) + count * more;
-      corrections.set(placement.domain, { ...NOTHING_LENT, cpus });
+      corrections.set(placement.domain, { ...NOTHING_ALLOCATED, cpus });
     }
     return corrections;
   }

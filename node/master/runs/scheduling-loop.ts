@@ -102,7 +102,7 @@ export class SchedulingLoop {
       this.#state.health.heard(notice);
     this.#stops = [
       this.#deps.stateStore.onApplied((command, result) => this.#onApplied(command, result)),
-      this.#deps.statusCache.onHeard((notice) => this.#onNodeStatus(notice)),
+      this.#deps.statusCache.onReceived((notice) => this.#onNodeStatus(notice)),
       this.#deps.clock.every(PUMP_PERIOD_MS, () => this.#tick()),
     ];
     this.pump();
@@ -146,14 +146,14 @@ export class SchedulingLoop {
     const ahead = this.#state.queue.ahead(spec.id);
     if (ahead === null) return null;
     const limit = this.#state.shares.obstacle(spec) ?? this.#state.limits.obstacle(spec);
-    const { why: lack, hasChance } = this.#state.scheduler.whyNot(demandOf(run));
+    const { why: lack, mayFitLater } = this.#state.scheduler.explainUnplaced(demandOf(run));
     const why = limit ?? lack;
-    const paceMs = this.#state.queue.partyOf(spec.id)?.paceMs(this.#deps.clock.monotonicMs());
-    return paceMs && hasChance ? { ahead, why, turnInMs: (ahead + 1) * paceMs } : { ahead, why };
+    const paceMs = this.#state.queue.tenantQueueOf(spec.id)?.paceMs(this.#deps.clock.monotonicMs());
+    return paceMs && mayFitLater ? { ahead, why, turnInMs: (ahead + 1) * paceMs } : { ahead, why };
   }
 
-  wayRoom(tenant: string): ReturnType<FairShare['wayRoom']> {
-    return this.#state.shares.wayRoom(tenant);
+  wayRoom(tenant: string): ReturnType<FairShare['wayHeadroom']> {
+    return this.#state.shares.wayHeadroom(tenant);
   }
 
   /** Whether a guaranteed run or a benchmark waits for exclusive ways that other work holds on the domain. */
@@ -250,9 +250,9 @@ export class SchedulingLoop {
 
   #assign({ spec }: Run, assignment: Assignment): void {
     const pending = { spec, assignment, isNew: false };
-    this.#state.queue.partyOf(spec.id)?.noteStart(this.#deps.clock.monotonicMs());
+    this.#state.queue.tenantQueueOf(spec.id)?.noteStart(this.#deps.clock.monotonicMs());
     void this.#proposeFor(pending, { type: 'run-assign', runId: spec.id, assignment });
-    this.#dequeueRate.note();
+    this.#dequeueRate.record();
   }
 
   /** Places a new run on the capacity that queued runs neither take nor have reserved. */
@@ -268,11 +268,11 @@ export class SchedulingLoop {
 
   /** Handles what expires with time: node heartbeats, backoffs, and the period in which runs may overtake another. */
   #tick(): void {
-    this.#state.offers.lookForSilent();
+    this.#state.offers.markUnresponsive();
     this.measured.expire();
     this.#state.isSettled = false;
     this.#state.blocked.look();
-    this.#state.health.slow.look();
+    this.#state.health.slow.expire();
     this.pump(true);
   }
 

@@ -97,7 +97,7 @@ export class SchedulingState {
       },
     });
     this.measured = measured;
-    this.offers = new OfferCache({ ...dependencies, pending: this.pending.lent, measured });
+    this.offers = new OfferCache({ ...dependencies, pending: this.pending.allocated, measured });
     const { stateStore, statusCache, clock, expected } = dependencies;
     this.scheduler = new Scheduler(options, {
       clock,
@@ -109,7 +109,7 @@ export class SchedulingState {
       offers: () => this.offers.current(),
       node: (id) => statusCache.get(id)?.notice,
       profiles: (taskId) => stateStore.profiles(taskId),
-      tenantWays: (demand) => this.shares.wayRoom(tenantOf(demand)),
+      tenantWays: (demand) => this.shares.wayHeadroom(tenantOf(demand)),
       credit: (node) => this.#creditOf(node),
     });
     this.demands = new Demands({
@@ -157,7 +157,7 @@ export class SchedulingState {
     const { spec, assignment } = run;
     if (assignment !== null) this.invalidate(assignment.node);
     if (isTerminal(run)) this.queue.forget(spec.id);
-    else this.queue.see(run);
+    else this.queue.register(run);
     if (this.pending.has(spec.id)) return;
     if (isPlaced(run) && assignment !== null) {
       this.hold(spec, assignment, true);
@@ -198,6 +198,6 @@ export class SchedulingState {
 
   #creditOf(node: NodeId): number {
     const { dispatcher } = this.#deps;
-    return dispatcher.isSuspect(node) ? 0 : dispatcher.credit(node) - this.pending.lent.runsOn(node);
+    return dispatcher.isSuspect(node) ? 0 : dispatcher.credit(node) - this.pending.allocated.runsOn(node);
   }
 }

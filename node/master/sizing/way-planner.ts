@@ -22,7 +22,7 @@ import type { DriftView } from '../../../protocols/schema/views.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
-import { LEAST_GAIN } from '../../llc/allocation/spare.ts';
+import { MIN_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
 import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -182,7 +182,7 @@ export class WayPlanner {
     const slowdown = this.expected(spec, cache)?.believed.slowdown;
     if (slowdown === undefined || spec.yields === true) return slowdown ?? null;
     const own = slowdown[ways - 1] ?? 1;
-    return slowdown.slice(ways).some((more) => more < own - LEAST_GAIN) ? slowdown : null;
+    return slowdown.slice(ways).some((more) => more < own - MIN_GAIN) ? slowdown : null;
   }
 
   /** Null if the task has no cache-aware measurement, or if the input size was guessed. */

@@ -4,7 +4,7 @@ import type { Clock } from '../../lib/ports.ts';
 import type { DomainOffer } from './offers.ts';
 
 /** Up to this many domains, it is cheap to scan them all for each submitted run. */
-const FEW = 64;
+const MAX_UNCACHED_DOMAINS = 64;
 const FRESH_MS = 250;
 
 export interface ClusterCapacityDependencies {
@@ -17,24 +17,24 @@ export interface ClusterCapacityDependencies {
 /** Computes the aggregate on demand. With more than `FEW` domains, the result is cached for `FRESH_MS`. */
 export class ClusterCapacity {
   readonly #deps: ClusterCapacityDependencies;
-  #known: { readonly view: OutlookView; readonly untilMs: number } | null = null;
+  #known: { readonly view: ClusterCapacityView; readonly untilMs: number } | null = null;
 
   constructor(dependencies: ClusterCapacityDependencies) {
     this.#deps = dependencies;
   }
 
-  view(): OutlookView {
+  view(): ClusterCapacityView {
     const { self, domains, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (this.#known !== null && nowMs < this.#known.untilMs) return this.#known.view;
     const all = domains();
     const view = { typical: typicalDomain(all, self), freeWays: freeWaysOf(all, self) };
-    this.#known = { view, untilMs: all.length <= FEW ? nowMs : nowMs + FRESH_MS };
+    this.#known = { view, untilMs: all.length <= MAX_UNCACHED_DOMAINS ? nowMs : nowMs + FRESH_MS };
     return view;
   }
 }
 
-export interface OutlookView {
+export interface ClusterCapacityView {
   /** Undefined until some node has reported its capacity. */
   readonly typical: DomainOffer | undefined;
   readonly freeWays: number;

@@ -18,7 +18,7 @@ const ENDING_MS = 10_000;
 export interface OfferCacheDependencies {
   readonly stateStore: Pick<StateStore, 'lent' | 'instances' | 'member' | 'members' | 'isDrained'>;
   readonly statusCache: {
-    get(node: NodeId): { readonly notice: CapacityNotice; readonly heardAtMs: number } | undefined;
+    get(node: NodeId): { readonly notice: CapacityNotice; readonly receivedAtMs: number } | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
   };
   /** Allocations that are proposed but not yet applied. */
@@ -35,7 +35,7 @@ export class OfferCache {
   readonly #changed = new Set<NodeId>();
   /** Cancelled runs whose processes may still be exiting. Their ways are free once the node stops reporting them. */
   readonly #ending = new Map<string, { readonly placement: Holder; readonly sinceMs: number }>();
-  readonly #lentToEnding = new LentWays();
+  readonly #allocatedToEnding = new LentWays();
 
   constructor(dependencies: OfferCacheDependencies) {
     this.#deps = dependencies;
@@ -53,29 +53,29 @@ export class OfferCache {
   current(): Offers {
     const { stateStore, statusCache, clock, pending, measured } = this.#deps;
     const silence = this.#silenceMs();
-    const lent = [
+    const allocated = [
       stateStore.lent,
       stateStore.instances.allocated,
       pending,
-      this.#lentToEnding,
+      this.#allocatedToEnding,
       ...(measured ? [measured] : []),
     ];
     for (const node of this.#changed) {
       const heard = stateStore.member(node) && statusCache.get(node);
-      const isFresh = heard !== undefined && clock.monotonicMs() - heard.heardAtMs <= silence;
+      const isFresh = heard !== undefined && clock.monotonicMs() - heard.receivedAtMs <= silence;
       const takesRuns = heard?.notice.takesRuns === true && !stateStore.isDrained(node);
-      this.#offers.put(node, isFresh ? offersOf([{ ...heard.notice, takesRuns }], lent) : []);
+      this.#offers.put(node, isFresh ? offersOf([{ ...heard.notice, takesRuns }], allocated) : []);
     }
     this.#changed.clear();
     return this.#offers;
   }
 
   /** Marks unresponsive nodes as stale. This must be polled, because no event signals missing gossip. */
-  lookForSilent(): void {
+  markUnresponsive(): void {
     const { statusCache, clock } = this.#deps;
     const sinceMs = clock.monotonicMs() - this.#silenceMs();
     for (const node of this.#offers.nodes())
-      if ((statusCache.get(node)?.heardAtMs ?? 0) < sinceMs) this.touch(node);
+      if ((statusCache.get(node)?.receivedAtMs ?? 0) < sinceMs) this.touch(node);
   }
 
   /** A node gets new work only while its latest notice is at most this old. */
@@ -87,7 +87,7 @@ export class OfferCache {
     if (assignment === null) return;
     const placement = holderOf(spec, assignment);
     this.#ending.set(spec.id, { placement, sinceMs: this.#deps.clock.monotonicMs() });
-    this.#lentToEnding.add(placement);
+    this.#allocatedToEnding.add(placement);
     this.touch(assignment.node);
   }
 
@@ -98,7 +98,7 @@ export class OfferCache {
       if (placement.node !== node || sinceMs >= now) continue;
       if (now - sinceMs < ENDING_MS && runs.some((run) => run.runId === runId)) continue;
       this.#ending.delete(runId);
-      this.#lentToEnding.remove(placement);
+      this.#allocatedToEnding.remove(placement);
     }
   }
 }

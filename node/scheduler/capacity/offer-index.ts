@@ -10,19 +10,19 @@ import type { WayDemand, WayRange } from '../demand.ts';
 import { OfferCounts } from './offer-counts.ts';
 import { Level, type Slot } from './offer-level.ts';
 import {
+  afterAllocation,
+  afterRelease,
   type DomainOffer,
+  fitsNow,
   geometryKey,
   geometryOf,
-  isFit,
   leastWays,
-  lendOf,
   poolCost,
   rangeOn,
-  returnOf,
   waysOn,
 } from './offers.ts';
 
-interface Shelf extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
+interface Bucket extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
   /** Number of offers. An empty shelf is removed, so that no demand is sized for a cache that is gone. */
   size: number;
   /** Indexed by free ways. */
@@ -32,9 +32,9 @@ interface Shelf extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
 }
 
 /** One node's offers and their index slots, as parallel arrays. */
-interface Stock {
+interface NodeOffers {
   readonly offers: DomainOffer[];
-  readonly slots: { readonly own: Slot; readonly sharing: Slot; shelf: Shelf }[];
+  readonly slots: { readonly own: Slot; readonly sharing: Slot; bucket: Bucket }[];
 }
 
 type IsOpen = (offer: DomainOffer) => boolean;
@@ -43,10 +43,10 @@ const NO_OFFERS: readonly DomainOffer[] = [];
 
 export class Offers {
   readonly counts = new OfferCounts();
-  readonly #byNode = new Map<NodeId, Stock>();
-  readonly #shelves = new Map<string, Shelf>();
+  readonly #byNode = new Map<NodeId, NodeOffers>();
+  readonly #buckets = new Map<string, Bucket>();
   #size = 0;
-  #withRoom = 0;
+  #withCapacity = 0;
   #hasUnequalWays = false;
   #all: readonly DomainOffer[] | null = null;
 
@@ -59,8 +59,8 @@ export class Offers {
   }
 
   /** False if no run fits anywhere, whatever it requests. */
-  get hasRoom(): boolean {
-    return this.#withRoom > 0;
+  get hasCapacity(): boolean {
+    return this.#withCapacity > 0;
   }
 
   /**
@@ -71,7 +71,7 @@ export class Offers {
     // Reclaimed ways, or larger ones, may serve a run that asks for more than are free.
     if (this.counts.reclaimable > 0 || this.#hasUnequalWays) return Number.POSITIVE_INFINITY;
     let most = 0;
-    for (const { own, ways } of this.#shelves.values()) {
+    for (const { own, ways } of this.#buckets.values()) {
       if (ways > 0 && (own[ways]?.mostCpus ?? 0) > 0) return Number.POSITIVE_INFINITY;
       for (let free = own.length - 1; free > most; free--) if ((own[free]?.mostCpus ?? 0) > 0) most = free;
     }
@@ -109,21 +109,21 @@ export class Offers {
 
   /** Replaces a node's offers. */
   put(node: NodeId, offers: readonly DomainOffer[]): void {
-    const stock = this.#byNode.get(node) ?? { offers: [], slots: [] };
-    for (let at = 0; at < offers.length; at++) this.#set(stock, at, offers[at] as DomainOffer);
-    while (stock.offers.length > offers.length) this.#drop(stock);
-    if (offers.length > 0) this.#byNode.set(node, stock);
+    const nodeOffers = this.#byNode.get(node) ?? { offers: [], slots: [] };
+    for (let at = 0; at < offers.length; at++) this.#set(nodeOffers, at, offers[at] as DomainOffer);
+    while (nodeOffers.offers.length > offers.length) this.#drop(nodeOffers);
+    if (offers.length > 0) this.#byNode.set(node, nodeOffers);
     else this.#byNode.delete(node);
   }
 
   /** Subtracts a placement from its offer, until `return` undoes it or `put` replaces the node's offers. */
-  lend(demand: WayDemand, placement: Placement): void {
-    this.#change(placement, (offer) => lendOf(offer, demand, placement.ways));
+  allocate(demand: WayDemand, placement: Placement): void {
+    this.#change(placement, (offer) => afterAllocation(offer, demand, placement.ways));
   }
 
   /** Adds a finished run's placement back to its offer. */
-  return(demand: WayDemand, placement: Placement): void {
-    this.#change(placement, (offer) => returnOf(offer, demand, placement.ways));
+  release(demand: WayDemand, placement: Placement): void {
+    this.#change(placement, (offer) => afterRelease(offer, demand, placement.ways));
   }
 
   /**
@@ -143,7 +143,7 @@ export class Offers {
     if (demand.pinnedTo === null) return this.#best(demand, size, isOpen);
     return this.#pinned(
       demand,
-      (offer) => isFit(offer, demand, rangeOn(offer, demand)[size]) && isOpen(offer),
+      (offer) => fitsNow(offer, demand, rangeOn(offer, demand)[size]) && isOpen(offer),
     );
   }
 
@@ -151,7 +151,7 @@ export class Offers {
   withFreeCpu(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
     if (demand.pinnedTo) return [this.#pinned(demand, isOpen)].filter((offer) => offer !== null);
     const found: DomainOffer[] = [];
-    for (const { own } of this.#shelves.values()) {
+    for (const { own } of this.#buckets.values()) {
       const enough = found.length + count;
       const isLast: IsOpen = (offer) => isOpen(offer) && found.push(offer) === enough;
       for (let free = own.length - 1; free >= 0 && found.length < enough; free--)
@@ -161,14 +161,14 @@ export class Offers {
   }
 
   /** The permitted domain where the run would fit soonest: the one that lacks the fewest ways. */
-  nearest(demand: WayDemand, mayGo: IsOpen): DomainOffer | null {
-    if (demand.pinnedTo) return this.#pinned(demand, mayGo);
+  nearest(demand: WayDemand, isEligible: IsOpen): DomainOffer | null {
+    if (demand.pinnedTo) return this.#pinned(demand, isEligible);
     let nearest: DomainOffer | null = null;
     let missing = Number.POSITIVE_INFINITY;
-    for (const shelf of this.#shelves.values()) {
-      const cost = isSharing(demand) ? 1 : waysOn(shelf, rangeOn(shelf, demand).wanted);
-      for (let free = shelf.own.length - 1; free >= 0 && cost - free < missing; free--) {
-        const found = shelf.own[free]?.firstOf(mayGo);
+    for (const bucket of this.#buckets.values()) {
+      const cost = isSharing(demand) ? 1 : waysOn(bucket, rangeOn(bucket, demand).wanted);
+      for (let free = bucket.own.length - 1; free >= 0 && cost - free < missing; free--) {
+        const found = bucket.own[free]?.firstOf(isEligible);
         if (found === undefined) continue;
         nearest = found;
         missing = cost - free;
@@ -178,15 +178,15 @@ export class Offers {
   }
 
   /** Domains where the run could start now, most free ways first: up to `count` per shelf, and one per node. */
-  roomiest(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
+  mostFree(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
     const found = new Map<NodeId, DomainOffer>();
-    for (const shelf of this.#shelves.values()) {
-      const { least } = rangeOn(shelf, demand);
-      const [levels, cost] = isSharing(demand) ? [shelf.sharing, 0] : [shelf.own, waysOn(shelf, least)];
+    for (const bucket of this.#buckets.values()) {
+      const { least } = rangeOn(bucket, demand);
+      const [levels, cost] = isSharing(demand) ? [bucket.sharing, 0] : [bucket.own, waysOn(bucket, least)];
       const enough = found.size + count;
       const isLast: IsOpen = (offer) =>
         !found.has(offer.node) &&
-        isFit(offer, demand, least) &&
+        fitsNow(offer, demand, least) &&
         isOpen(offer) &&
         found.set(offer.node, offer).size === enough;
       for (let free = levels.length - 1; free >= cost && found.size < enough; free--)
@@ -205,11 +205,11 @@ export class Offers {
     let best: DomainOffer | null = null;
     let least = Number.POSITIVE_INFINITY;
     const sharing = isSharing(demand);
-    for (const shelf of this.#shelves.values()) {
-      const ways = rangeOn(shelf, demand)[size];
-      const fits: IsOpen = (offer) => isFit(offer, demand, ways) && isOpen(offer);
-      const levels = sharing ? shelf.sharing : shelf.own;
-      const cost = sharing ? 0 : waysOn(shelf, ways);
+    for (const bucket of this.#buckets.values()) {
+      const ways = rangeOn(bucket, demand)[size];
+      const fits: IsOpen = (offer) => fitsNow(offer, demand, ways) && isOpen(offer);
+      const levels = sharing ? bucket.sharing : bucket.own;
+      const cost = sharing ? 0 : waysOn(bucket, ways);
       for (let left = 0; left <= least && cost + left < levels.length; left++) {
         const level = levels[cost + left];
         if (level === undefined || level.mostCpus === 0) continue;
@@ -225,85 +225,85 @@ export class Offers {
   }
 
   #change({ node, domain }: Placement, changed: (offer: DomainOffer) => DomainOffer): void {
-    const stock = this.#byNode.get(node);
-    const at = stock?.offers.findIndex((offer) => offer.domain === domain) ?? -1;
-    const offer = stock?.offers[at];
-    if (stock !== undefined && offer !== undefined) this.#set(stock, at, changed(offer));
+    const nodeOffers = this.#byNode.get(node);
+    const at = nodeOffers?.offers.findIndex((offer) => offer.domain === domain) ?? -1;
+    const offer = nodeOffers?.offers[at];
+    if (nodeOffers !== undefined && offer !== undefined) this.#set(nodeOffers, at, changed(offer));
   }
 
-  #set({ offers, slots }: Stock, at: number, offer: DomainOffer): void {
+  #set({ offers, slots }: NodeOffers, at: number, offer: DomainOffer): void {
     const before = offers[at];
     offers[at] = offer;
     this.#all = null;
-    this.#withRoom += Number(hasRoom(offer)) - Number(before !== undefined && hasRoom(before));
+    this.#withCapacity += Number(hasCapacity(offer)) - Number(before !== undefined && hasCapacity(before));
     this.counts.add(offer, 1);
     if (before === undefined) this.#size += 1;
     else this.counts.add(before, -1);
     const slot = slots[at] ?? {
       own: { offer, level: null, place: -1 },
       sharing: { offer, level: null, place: -1 },
-      shelf: this.#enterShelf(offer),
+      bucket: this.#enterBucket(offer),
     };
     slots[at] = slot;
-    if (!belongsOn(slot.shelf, offer)) {
-      this.#leaveShelf(slot.shelf);
-      slot.shelf = this.#enterShelf(offer);
+    if (!belongsOn(slot.bucket, offer)) {
+      this.#leaveBucket(slot.bucket);
+      slot.bucket = this.#enterBucket(offer);
     }
-    const { shelf } = slot;
+    const { bucket } = slot;
     const left = offer.freeWays - poolCost(offer.sharing, offer.minWays);
-    move(slot.own, offer, levelOf(shelf.own, offer.freeWays));
-    move(slot.sharing, offer, left < 0 ? null : levelOf(shelf.sharing, left));
+    move(slot.own, offer, levelOf(bucket.own, offer.freeWays));
+    move(slot.sharing, offer, left < 0 ? null : levelOf(bucket.sharing, left));
   }
 
   /** Removes the node's last offer. */
-  #drop({ offers, slots }: Stock): void {
+  #drop({ offers, slots }: NodeOffers): void {
     const offer = offers.pop();
     const slot = slots.pop();
     if (offer === undefined || slot === undefined) return;
     this.#all = null;
-    this.#withRoom -= Number(hasRoom(offer));
+    this.#withCapacity -= Number(hasCapacity(offer));
     this.#size -= 1;
     this.counts.add(offer, -1);
-    this.#leaveShelf(slot.shelf);
+    this.#leaveBucket(slot.bucket);
     move(slot.own, offer, null);
     move(slot.sharing, offer, null);
   }
 
-  #enterShelf(offer: DomainOffer): Shelf {
-    const shelf = this.#shelves.get(shelfKey(offer)) ?? {
+  #enterBucket(offer: DomainOffer): Bucket {
+    const bucket = this.#buckets.get(bucketKey(offer)) ?? {
       ...geometryOf(offer),
       minWays: offer.minWays ?? 1,
       size: 0,
       own: [],
       sharing: [],
     };
-    this.#hasUnequalWays ||= [...this.#shelves.values()].some(({ wayBytes }) => wayBytes !== offer.wayBytes);
-    this.#shelves.set(shelfKey(offer), shelf);
-    shelf.size += 1;
-    return shelf;
+    this.#hasUnequalWays ||= [...this.#buckets.values()].some(({ wayBytes }) => wayBytes !== offer.wayBytes);
+    this.#buckets.set(bucketKey(offer), bucket);
+    bucket.size += 1;
+    return bucket;
   }
 
-  #leaveShelf(shelf: Shelf): void {
-    shelf.size -= 1;
-    if (shelf.size === 0) this.#shelves.delete(shelfKey(shelf));
+  #leaveBucket(bucket: Bucket): void {
+    bucket.size -= 1;
+    if (bucket.size === 0) this.#buckets.delete(bucketKey(bucket));
   }
 }
 
-const shelfKey = (of: Shelf | DomainOffer): string => `${geometryKey(of)} ${of.minWays ?? 1}`;
+const bucketKey = (of: Bucket | DomainOffer): string => `${geometryKey(of)} ${of.minWays ?? 1}`;
 
 /** Equivalent to comparing keys, without building a string for every change of an offer. */
 const belongsOn = (
-  shelf: Shelf,
+  bucket: Bucket,
   { ways, wayBytes, l2Bytes, inclusive, reservedWays, minWays = 1 }: DomainOffer,
 ): boolean =>
-  shelf.ways === ways &&
-  shelf.wayBytes === wayBytes &&
-  shelf.l2Bytes === l2Bytes &&
-  shelf.inclusive === inclusive &&
-  shelf.reservedWays === reservedWays &&
-  shelf.minWays === minWays;
+  bucket.ways === ways &&
+  bucket.wayBytes === wayBytes &&
+  bucket.l2Bytes === l2Bytes &&
+  bucket.inclusive === inclusive &&
+  bucket.reservedWays === reservedWays &&
+  bucket.minWays === minWays;
 
-const hasRoom = ({
+const hasCapacity = ({
   freeCpus,
   freeWays,
   sharing = 0,

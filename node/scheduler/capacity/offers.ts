@@ -15,7 +15,7 @@ import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
 import { popCount } from '../../llc/masks.ts';
 import { baseCpus, roundCpus } from '../../state/cpus.ts';
-import { isAlone, isSharing, type Lent, LentWays, NOTHING_LENT } from '../../state/lent-ways.ts';
+import { type Allocated, isAlone, isSharing, LentWays, NOTHING_ALLOCATED } from '../../state/lent-ways.ts';
 import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
 
 /** The capacity that an LLC domain has left for the next run. */
@@ -79,18 +79,18 @@ export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive, reservedWays }
 const LIMITS = DEFAULT_POOL_LIMITS;
 
 type Shares = CapacityNotice['runs'];
-const told = new WeakMap<Shares, LentWays>();
+const reported = new WeakMap<Shares, LentWays>();
 
 /** The allocations that a node reports. Memoized, because they do not change until its next notice. */
-function toldOf(node: NodeId, runs: Shares): LentWays {
-  const known = told.get(runs);
+function reportedAllocations(node: NodeId, runs: Shares): LentWays {
+  const known = reported.get(runs);
   if (known !== undefined) return known;
   const counted = new LentWays(
     runs
       .filter(({ overcommitted }) => !overcommitted)
       .map(({ domain, ways, sensitive }) => ({ node, domain, ways, sensitive })),
   );
-  told.set(runs, counted);
+  reported.set(runs, counted);
   return counted;
 }
 
@@ -102,12 +102,12 @@ function toldOf(node: NodeId, runs: Shares): LentWays {
 export function offersOf(
   notices: readonly (Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'> &
     Partial<CapacityNotice>)[],
-  lent: readonly Pick<LentWays, 'on'>[],
+  allocated: readonly Pick<LentWays, 'on'>[],
 ): DomainOffer[] {
   return notices.flatMap((notice) => {
     const { node, domains, runs, takesRuns, labels } = notice;
-    const byItsWord = toldOf(node, runs).on(node);
-    const byOurs = lent.map((each) => each.on(node));
+    const reportedByNode = reportedAllocations(node, runs).on(node);
+    const knownToMaster = allocated.map((each) => each.on(node));
     return domains.map(
       ({
         id,
@@ -122,10 +122,10 @@ export function offersOf(
         partitions,
         masks,
       }) => {
-        const there = byItsWord.get(id) ?? NOTHING_LENT;
-        const lentThere = lentWays(there, minWays);
-        const ways = Math.min(all, freeWays + lentThere);
-        const here = sumOf(byOurs, id);
+        const there = reportedByNode.get(id) ?? NOTHING_ALLOCATED;
+        const allocatedThere = allocatedWays(there, minWays);
+        const ways = Math.min(all, freeWays + allocatedThere);
+        const here = sumOf(knownToMaster, id);
         const isClosed = !takesRuns || here.alone > 0;
         const yielded = here.yieldingWays;
         return {
@@ -133,7 +133,7 @@ export function offersOf(
           domain: id,
           ways,
           wayBytes,
-          freeWays: isClosed ? 0 : Math.max(0, ways - lentWays(here, minWays)),
+          freeWays: isClosed ? 0 : Math.max(0, ways - allocatedWays(here, minWays)),
           cpus: cpus.length,
           freeCpus: isClosed ? 0 : Math.max(0, roundCpus(cpus.length - here.cpus)),
           cores,
@@ -142,11 +142,11 @@ export function offersOf(
           isEnforced: notice.enforcement === 'enforced',
           isPartitioned: notice.enforcement !== 'unenforced',
           sharesPartitions: supports(advertisedLevel(notice), 'cachePlacement'),
-          excessWays: Math.max(0, lentWays(here, minWays) - ways),
+          excessWays: Math.max(0, allocatedWays(here, minWays) - ways),
           dedicated: here.runs - here.sharing - here.yielding,
           sharing: here.sharing,
           yielding: here.yielding,
-          openWays: isClosed ? 0 : ways - lentWays(here, minWays) + yielded,
+          openWays: isClosed ? 0 : ways - allocatedWays(here, minWays) + yielded,
           isBusy: here.runs > 0 || there.runs > 0,
           takesRuns,
           ...(labels !== undefined && { labels }),
@@ -160,9 +160,9 @@ export function offersOf(
 }
 
 /** Sums one domain's allocations over all sources. */
-function sumOf(lent: readonly ReadonlyMap<number, Lent>[], domain: number): Lent {
-  let sum = NOTHING_LENT;
-  for (const each of lent) {
+function sumOf(allocated: readonly ReadonlyMap<number, Allocated>[], domain: number): Allocated {
+  let sum = NOTHING_ALLOCATED;
+  for (const each of allocated) {
     const here = each.get(domain);
     if (here === undefined) continue;
     sum = {
@@ -179,7 +179,8 @@ function sumOf(lent: readonly ReadonlyMap<number, Lent>[], domain: number): Lent
 }
 
 /** Counts ways as nodes do: the pool's size for cache-insensitive runs, plus the ways of all other runs. */
-const lentWays = ({ ways, sharing }: Lent, minWays: number): number => ways + poolWays(sharing, minWays);
+const allocatedWays = ({ ways, sharing }: Allocated, minWays: number): number =>
+  ways + poolWays(sharing, minWays);
 
 const poolWays = (sharing: number, minWays: number): number =>
   sharedWays(Math.min(sharing, poolCapacity(LIMITS)), Math.max(minWays, LIMITS.minWays), LIMITS);
@@ -231,7 +232,7 @@ export const hasFreeClosid = (domain: DomainOffer): boolean =>
  * Whether the run could start there now.
  * @param ways the ways to grant
  */
-export function isFit(
+export function fitsNow(
   domain: DomainOffer,
   demand: WayDemand,
   ways = rangeOn(domain, demand).wanted,
@@ -241,11 +242,11 @@ export function isFit(
 }
 
 /** The offer after placing a run with `ways` ways. */
-export const lendOf = (domain: DomainOffer, demand: WayDemand, ways = demand.ways): DomainOffer =>
+export const afterAllocation = (domain: DomainOffer, demand: WayDemand, ways = demand.ways): DomainOffer =>
   counted(domain, demand, ways, 1);
 
 /** The offer after removing a run that had `ways` ways. */
-export const returnOf = (domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer =>
+export const afterRelease = (domain: DomainOffer, demand: WayDemand, ways: number): DomainOffer =>
   counted(domain, demand, ways, -1);
 
 function counted(domain: DomainOffer, demand: WayDemand, ways: number, by: 1 | -1): DomainOffer {

@@ -17,13 +17,13 @@ export interface Pending {
 
 export class PendingPlacements {
   readonly #runs = new Map<string, Pending>();
-  readonly #lent = new LentWays();
+  readonly #allocated = new LentWays();
   #waiting = 0;
   /** New runs to be queued that are not yet in the replicated state, counted by tenant. */
   readonly #newcomers = new Map<string, number>();
 
-  get lent(): Pick<LentWays, 'on' | 'runsOn'> {
-    return this.#lent;
+  get allocated(): Pick<LentWays, 'on' | 'runsOn'> {
+    return this.#allocated;
   }
 
   /** The net change in queue length once all pending proposals are applied. */
@@ -49,7 +49,8 @@ export class PendingPlacements {
   add(pending: Pending): void {
     this.delete(pending.spec.id);
     this.#runs.set(pending.spec.id, pending);
-    if (pending.assignment && !isInLane(pending)) this.#lent.add(holderOf(pending.spec, pending.assignment));
+    if (pending.assignment && !isInLane(pending))
+      this.#allocated.add(holderOf(pending.spec, pending.assignment));
     this.#waiting += changeOf(pending);
     this.#countNewcomer(pending, 1);
   }
@@ -60,7 +61,7 @@ export class PendingPlacements {
     if (!pending || (only && only !== pending)) return;
     this.#runs.delete(runId);
     if (pending.assignment && !isInLane(pending))
-      this.#lent.remove(holderOf(pending.spec, pending.assignment));
+      this.#allocated.remove(holderOf(pending.spec, pending.assignment));
     this.#waiting -= changeOf(pending);
     this.#countNewcomer(pending, -1);
   }

@@ -9,7 +9,7 @@ import { type DomainOffer, keyOf } from './offers.ts';
 import { Tally } from './tally.ts';
 
 /** The share of a machine's memory that runs may reserve. The rest is for the OS and the daemon. */
-const LENDABLE = 0.9;
+const RESERVABLE_SHARE = 0.9;
 
 export class ResourceReservations {
   readonly #node: ClusterView['node'];
@@ -42,16 +42,16 @@ export class ResourceReservations {
 
   /** The node's reservable memory that is not yet reserved. */
   freeBytes(node: NodeId): number {
-    return Math.max(0, this.#lendableBytes(node) - this.#memoryBytes.of(node));
+    return Math.max(0, this.#reservableBytes(node) - this.#memoryBytes.of(node));
   }
 
   /** The most memory that a single run can reserve on the node. */
-  mostBytes(node: NodeId): number {
+  maxBytes(node: NodeId): number {
     const most = this.#node?.(node)?.mostMemoryBytes ?? null;
-    return Math.min(this.#lendableBytes(node), most ?? Number.POSITIVE_INFINITY);
+    return Math.min(this.#reservableBytes(node), most ?? Number.POSITIVE_INFINITY);
   }
 
-  #lendableBytes(node: NodeId): number {
-    return Math.floor((this.#node?.(node)?.memoryBytes ?? 0) * LENDABLE);
+  #reservableBytes(node: NodeId): number {
+    return Math.floor((this.#node?.(node)?.memoryBytes ?? 0) * RESERVABLE_SHARE);
   }
 }

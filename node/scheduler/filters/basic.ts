@@ -3,7 +3,7 @@
 import type { NodeId } from '../../consensus/types.ts';
 import { isAlone } from '../../state/lent-ways.ts';
 import type { DomainOffer } from '../capacity/offers.ts';
-import { isFit, keyOf, rangeOn } from '../capacity/offers.ts';
+import { fitsNow, keyOf, rangeOn } from '../capacity/offers.ts';
 import { type Demand, isBestEffort } from '../demand.ts';
 import type { Accepts, Filter } from '../types.ts';
 
@@ -47,7 +47,7 @@ export const freeWays: Filter = {
   code: 'free-ways',
   text: 'had too few ways free',
   key: ({ measure }) => measure,
-  create: () => ({ prepare: (demand) => (domain) => isFit(domain, demand, rangeOn(domain, demand).least) }),
+  create: () => ({ prepare: (demand) => (domain) => fitsNow(domain, demand, rangeOn(domain, demand).least) }),
 };
 
 const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
@@ -56,7 +56,7 @@ const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
  * What a starving demand reserves. While other guarantees are in its way, it reserves only the domain's ways: best-effort
  * work gives its ways back, so it may keep the CPUs busy. If the demand still does not fit then, it reserves the domain.
  */
-export function keptKey(demand: Demand, domain: DomainOffer): string {
+export function reservationKey(demand: Demand, domain: DomainOffer): string {
   const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;
   return needsOnlyWays && domain.sharesPartitions && (domain.dedicated ?? 0) > 0
     ? waysKey(domain)

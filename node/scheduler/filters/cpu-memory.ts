@@ -24,7 +24,7 @@ export const memorySize: Filter = {
   create: ({ resources }) => ({
     prepare: ({ needs }) => {
       const bytes = needs?.memoryBytes;
-      return bytes === undefined ? null : ({ node }) => bytes <= resources.mostBytes(node);
+      return bytes === undefined ? null : ({ node }) => bytes <= resources.maxBytes(node);
     },
   }),
 };

@@ -25,7 +25,7 @@ const SOON_MS = 30_000;
 /** How long a suspected run avoids voters while the quorum is at risk: enough for a supervisor to restart a daemon. */
 const RECOVERY_MS = 5_000;
 /** A run that has lost this many nodes is retried in isolation. */
-const SEVERAL = 2;
+const ISOLATE_AFTER_LOSSES = 2;
 const NONE: ReadonlySet<NodeId> = new Set();
 
 const deathsOf = ({ deaths = [] }: Run): readonly NodeId[] => deaths;
@@ -72,9 +72,9 @@ export class PoisonRunDetector {
     const { id } = run.spec;
     this.#placed.delete(id);
     if (!this.#waiting.has(id)) this.#waiting.set(id, this.#deps.clock.monotonicMs());
-    if (this.#sparesVoters(id) && !this.#deps.hasOther(run, new Set([...deaths, ...this.#voters()])))
+    if (this.#avoidsVoters(id) && !this.#deps.hasOther(run, new Set([...deaths, ...this.#voters()])))
       return 'its node died soon after it started, and losing any other node would break the quorum';
-    if (deaths.length < SEVERAL) return null;
+    if (deaths.length < ISOLATE_AFTER_LOSSES) return null;
     if (this.#tried !== null && this.#tried !== id && !this.#isSettled(this.#tried))
       return `several nodes died while running it and others, so they are retried one at a time: run ${this.#tried} comes first`;
     this.#tried = id;
@@ -86,7 +86,7 @@ export class PoisonRunDetector {
     if (deaths === undefined || this.#placed.get(spec.id)?.node === node) return;
     this.#waiting.delete(spec.id);
     this.#placed.set(spec.id, { node, sinceMs: this.#deps.clock.monotonicMs() });
-    if (deaths.length >= SEVERAL) this.#tried = spec.id;
+    if (deaths.length >= ISOLATE_AFTER_LOSSES) this.#tried = spec.id;
   }
 
   /** Call when a run has finished. */
@@ -97,14 +97,16 @@ export class PoisonRunDetector {
   }
 
   /** The nodes that a run must avoid. Preferences are dropped as necessary to leave a node with capacity. */
-  keptFrom(demand: Demand): ReadonlySet<NodeId> {
+  excludedNodes(demand: Demand): ReadonlySet<NodeId> {
     const { deaths = [] } = demand;
     if (deaths.length === 0) return NONE;
     const voters = this.#voters();
-    if (this.#sparesVoters(demand.id)) return new Set([...deaths, ...voters]);
+    if (this.#avoidsVoters(demand.id)) return new Set([...deaths, ...voters]);
     const others = [...this.#placed].flatMap(([id, { node }]) => (this.#isSettled(id) ? [] : [node]));
-    const wishes = [[...voters, ...others], voters, others].map((wish) => new Set([...deaths, ...wish]));
-    return wishes.find((kept) => this.#deps.fitsOther(demand, kept)) ?? new Set(deaths);
+    const preferences = [[...voters, ...others], voters, others].map(
+      (preference) => new Set([...deaths, ...preference]),
+    );
+    return preferences.find((kept) => this.#deps.fitsOther(demand, kept)) ?? new Set(deaths);
   }
 
   #isSettled(runId: string): boolean {
@@ -116,15 +118,15 @@ export class PoisonRunDetector {
     return this.#deps.consensus.status().configuration.voters;
   }
 
-  #sparesVoters(runId: string): boolean {
+  #avoidsVoters(runId: string): boolean {
     const sinceMs = this.#waiting.get(runId) ?? Number.NEGATIVE_INFINITY;
     const isNew = this.#deps.clock.monotonicMs() - sinceMs < RECOVERY_MS;
-    return isNew && hangsOnEach(this.#deps.consensus.status());
+    return isNew && isQuorumAtRisk(this.#deps.consensus.status());
   }
 }
 
 /** Whether a voter is unreachable and losing one more would break the quorum. */
-function hangsOnEach({ id, configuration, progress }: ConsensusStatus): boolean {
+function isQuorumAtRisk({ id, configuration, progress }: ConsensusStatus): boolean {
   const { voters } = configuration;
   const there = voters.filter((voter) => voter === id || progress.get(voter)?.active === true);
   return there.length < voters.length && there.length <= quorum(configuration);
@@ -134,5 +136,5 @@ export const poisonRuns: Filter = {
   kind: 'soft',
   code: 'poison-run',
   text: 'was avoided, because the run may crash nodes',
-  create: ({ poison }) => (poison ? { prepare: (demand) => excluding(poison.keptFrom(demand)) } : null),
+  create: ({ poison }) => (poison ? { prepare: (demand) => excluding(poison.excludedNodes(demand)) } : null),
 };

@@ -18,30 +18,32 @@ const REMEMBERED = 1024;
 const SHOWN = 64;
 const NONE: ReadonlySet<NodeId> = new Set();
 
-interface Misfit {
+interface StartFailure {
   readonly node: NodeId;
   readonly program: string;
   readonly untilMs: number;
   /** Whether the program has since run elsewhere, which shows that the node is at fault. */
-  isProved: boolean;
+  isConfirmed: boolean;
 }
 
 export class RuntimeFilter {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #found = new Map<string, Misfit>();
+  readonly #found = new Map<string, StartFailure>();
   /**
    * By interpreter: the nodes that report it as missing. They cause a warning until `untilMs`, which is extended
    * whenever the interpreter runs elsewhere.
    */
-  readonly #told: ReadonlyMap<string, { readonly nodes: Set<NodeId>; untilMs: number }>;
+  readonly #reportedMissing: ReadonlyMap<string, { readonly nodes: Set<NodeId>; untilMs: number }>;
 
   constructor(interpreters: readonly string[], clock: Pick<Clock, 'monotonicMs'>) {
-    this.#told = new Map(interpreters.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]));
+    this.#reportedMissing = new Map(
+      interpreters.map((name) => [name, { nodes: new Set<NodeId>(), untilMs: 0 }]),
+    );
     this.#clock = clock;
   }
 
   heard({ node, missingInterpreters = [] }: Pick<CapacityNotice, 'node' | 'missingInterpreters'>): void {
-    for (const [program, { nodes }] of this.#told) {
+    for (const [program, { nodes }] of this.#reportedMissing) {
       if (missingInterpreters.includes(program)) nodes.add(node);
       else if (nodes.delete(node)) this.#found.delete(keyOf(program, node));
     }
@@ -52,25 +54,25 @@ export class RuntimeFilter {
     const program = programOf(spec);
     if (this.#found.size >= REMEMBERED) this.#found.clear();
     const untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
-    const isProved = this.#found.get(keyOf(program, node))?.isProved ?? false;
-    this.#found.set(keyOf(program, node), { node, program, untilMs, isProved });
+    const isConfirmed = this.#found.get(keyOf(program, node))?.isConfirmed ?? false;
+    this.#found.set(keyOf(program, node), { node, program, untilMs, isConfirmed });
   }
 
   /** Records that the run succeeded on `node`. */
   ran({ spec, unfit = [] }: Run, node: NodeId): void {
     const program = programOf(spec);
-    const told = this.#told.get(program);
-    if (told !== undefined) told.untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
+    const reported = this.#reportedMissing.get(program);
+    if (reported !== undefined) reported.untilMs = this.#clock.monotonicMs() + AVOIDED_MS;
     this.#found.delete(keyOf(program, node));
     for (const other of unfit) {
-      const misfit = this.#found.get(keyOf(program, other));
-      if (misfit !== undefined) misfit.isProved = true;
+      const failure = this.#found.get(keyOf(program, other));
+      if (failure !== undefined) failure.isConfirmed = true;
     }
   }
 
   /** Nodes that report the demand's interpreter as missing. */
   lacking(demand: Demand): ReadonlySet<NodeId> {
-    return this.#told.get(programOf(demand))?.nodes ?? NONE;
+    return this.#reportedMissing.get(programOf(demand))?.nodes ?? NONE;
   }
 
   /** Nodes that recently failed to start the demand's program. */
@@ -84,13 +86,15 @@ export class RuntimeFilter {
   /** A health warning that tells the operator what to repair; null if there is none. */
   trouble(nameOf: (node: NodeId) => string): string | null {
     const now = this.#clock.monotonicMs();
-    const told = [...this.#told].flatMap(([program, { nodes, untilMs }]) =>
+    const reported = [...this.#reportedMissing].flatMap(([program, { nodes, untilMs }]) =>
       untilMs > now ? [...nodes].map((node) => ({ node, program })) : [],
     );
-    const found = [...this.#found.values()].filter(({ isProved, untilMs }) => isProved && untilMs > now);
-    const first = told[0] ?? found[0];
+    const found = [...this.#found.values()].filter(
+      ({ isConfirmed, untilMs }) => isConfirmed && untilMs > now,
+    );
+    const first = reported[0] ?? found[0];
     if (first === undefined) return null;
-    const { size } = new Set([...told, ...found].map(({ program, node }) => keyOf(program, node)));
+    const { size } = new Set([...reported, ...found].map(({ program, node }) => keyOf(program, node)));
     const more = size === 1 ? '' : ` (and ${size - 1} more like it)`;
     return `${nameOf(first.node)} can't start ${first.program.slice(0, SHOWN)}, and others can${more}: install it on that node, or run "fsched doctor" there`;
   }

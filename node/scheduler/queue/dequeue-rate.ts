@@ -2,8 +2,8 @@
 import type { Clock } from '../../lib/ports.ts';
 
 /** Upper bound on the suggested retry delay. */
-const LONGEST_RETRY_S = 60;
-const STARTS_OF_A_MEAN = 16;
+const MAX_RETRY_SECONDS = 60;
+const AVERAGED_STARTS = 16;
 
 export class DequeueRate {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -16,16 +16,16 @@ export class DequeueRate {
   }
 
   /** Records that a queued run was placed. */
-  note(): void {
+  record(): void {
     const nowMs = this.#clock.monotonicMs();
-    const sinceMs = Math.min(nowMs - this.#lastAtMs, LONGEST_RETRY_S * 1000);
-    this.#everyMs += (sinceMs - this.#everyMs) / STARTS_OF_A_MEAN;
+    const sinceMs = Math.min(nowMs - this.#lastAtMs, MAX_RETRY_SECONDS * 1000);
+    this.#everyMs += (sinceMs - this.#everyMs) / AVERAGED_STARTS;
     this.#lastAtMs = nowMs;
   }
 
   /** The estimated time for 1 % of a queue of this length to drain, after which a retry is worthwhile. */
   retryAfterSeconds(length: number): number {
     const seconds = Math.ceil((this.#everyMs * length) / 100_000);
-    return Math.max(1, Math.min(LONGEST_RETRY_S, seconds));
+    return Math.max(1, Math.min(MAX_RETRY_SECONDS, seconds));
   }
 }

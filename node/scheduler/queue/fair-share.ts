@@ -60,7 +60,7 @@ export class FairShare {
   readonly #root: Account;
   readonly #held = new Map<string, Held>();
   /** Number of `order` calls so far. */
-  #asked = 0;
+  #orderCalls = 0;
 
   constructor(dependencies: FairShareDependencies) {
     this.#deps = dependencies;
@@ -115,7 +115,7 @@ export class FairShare {
   /** Returns a comparator of account paths at the current time. Negative: the first goes first; 0: a tie. */
   order(): (one: readonly Account[], other: readonly Account[]) => number {
     const nowMs = this.#deps.clock.monotonicMs();
-    this.#asked += 1;
+    this.#orderCalls += 1;
     return (one, other) => {
       let level = 0;
       while (level < one.length && one[level] === other[level]) level += 1;
@@ -156,7 +156,7 @@ export class FairShare {
   }
 
   /** How many more processes the limits of the tenant and of each parent allow. Negative if one is exceeded. */
-  processRoom(tenant: string): { readonly tenant: string; readonly room: number }[] {
+  processHeadroom(tenant: string): { readonly tenant: string; readonly room: number }[] {
     return this.pathOf(tenant).flatMap(({ name, runs, ways, processes }) => {
       const limits = name === null ? undefined : this.#deps.tenants.get(name)?.limits;
       if (name === null || limits === undefined) return [];
@@ -169,7 +169,7 @@ export class FairShare {
   }
 
   /** The tightest way limit of a tenant and its parents, and the ways left under all limits; null without a limit. */
-  wayRoom(tenant: string): { readonly limit: number; readonly free: number } | null {
+  wayHeadroom(tenant: string): { readonly limit: number; readonly free: number } | null {
     let [limit, free] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
     for (const { name, ways, processes } of this.pathOf(tenant)) {
       const own = name === null ? null : this.#deps.tenants.get(name)?.limits.ways;
@@ -196,9 +196,9 @@ export class FairShare {
   }
 
   #rankOf(account: Account, nowMs: number): number {
-    if (account.ranked !== this.#asked) {
+    if (account.ranked !== this.#orderCalls) {
       account.rank = this.#timeOf(account, nowMs + AHEAD_MS);
-      account.ranked = this.#asked;
+      account.ranked = this.#orderCalls;
     }
     return account.rank;
   }

@@ -4,33 +4,33 @@
  */
 import { Heap, type Heaped } from '../../lib/heap.ts';
 
-export interface InLine<T> extends Heaped {
+export interface ListItem<T> extends Heaped {
   /** List links, for use by `OrderedList` only. */
   ahead: T | undefined;
   behind: T | undefined;
 }
 
-export class OrderedList<T extends InLine<T>> {
+export class OrderedList<T extends ListItem<T>> {
   readonly #isBefore: (left: T, right: T) => boolean;
-  readonly #jumpers: Heap<T>;
+  readonly #outOfOrder: Heap<T>;
   #head: T | undefined;
   #tail: T | undefined;
 
   constructor(isBefore: (left: T, right: T) => boolean) {
     this.#isBefore = isBefore;
-    this.#jumpers = new Heap(isBefore);
+    this.#outOfOrder = new Heap(isBefore);
   }
 
   get first(): T | undefined {
-    const jumper = this.#jumpers.first;
-    if (jumper === undefined) return this.#head;
-    return this.#head !== undefined && this.#isBefore(this.#head, jumper) ? this.#head : jumper;
+    const outOfOrder = this.#outOfOrder.first;
+    if (outOfOrder === undefined) return this.#head;
+    return this.#head !== undefined && this.#isBefore(this.#head, outOfOrder) ? this.#head : outOfOrder;
   }
 
   add(item: T): void {
     const tail = this.#tail;
     if (tail !== undefined && this.#isBefore(item, tail)) {
-      this.#jumpers.add(item);
+      this.#outOfOrder.add(item);
       return;
     }
     item.ahead = tail;
@@ -42,7 +42,7 @@ export class OrderedList<T extends InLine<T>> {
   /** @param item must be in this list or in no list */
   remove(item: T): void {
     const { ahead, behind } = item;
-    if (item.place >= 0) this.#jumpers.remove(item);
+    if (item.place >= 0) this.#outOfOrder.remove(item);
     if (item === this.#head) this.#head = behind;
     if (item === this.#tail) this.#tail = ahead;
     if (ahead !== undefined) ahead.behind = behind;

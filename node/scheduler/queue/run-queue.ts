@@ -11,7 +11,7 @@ import type { Unschedulable } from '../plan.ts';
 import { constraintKey } from '../stack.ts';
 import type { ConcurrencyLimits } from './concurrency-limits.ts';
 import type { FairShare } from './fair-share.ts';
-import { isBefore, type Known, TenantQueue, type Waiting, type Wish } from './tenant-queue.ts';
+import { isBefore, type Requirement, TenantQueue, type TrackedRun, type Waiting } from './tenant-queue.ts';
 
 type Order = Pick<FairShare, 'pathOf' | 'order' | 'arrive' | 'obstacle'>;
 type Limits = Pick<ConcurrencyLimits, 'limited' | 'isFull'>;
@@ -20,9 +20,9 @@ const NO_LIMITS: Limits = { limited: () => null, isFull: () => false };
 export class RunQueue {
   readonly #shares: Order;
   readonly #limits: Limits;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, TrackedRun>();
   /** The queues of tenants that have waiting runs. */
-  readonly #parties = new Map<string, TenantQueue>();
+  readonly #tenantQueues = new Map<string, TenantQueue>();
   /** The entry that `queue` has just yielded. It usually leaves next, and a lookup in a long queue misses the CPU cache. */
   #offered: Waiting | null = null;
   #made = 0;
@@ -38,16 +38,16 @@ export class RunQueue {
   }
 
   /** Assigns the run its position in arrival order without queueing it, so that runs seen later rank as younger. */
-  see(run: Run): void {
-    this.#know(run);
+  register(run: Run): void {
+    this.#register(run);
   }
 
   put(run: Run): void {
-    const known = this.#know(run);
+    const known = this.#register(run);
     if (known.waiting?.run === run) return;
     this.#leave(known);
     const tenant = tenantOf(run.spec);
-    if (!this.#parties.has(tenant)) this.#shares.arrive(tenant);
+    if (!this.#tenantQueues.has(tenant)) this.#shares.arrive(tenant);
     this.#enter(run, known);
   }
 
@@ -72,23 +72,23 @@ export class RunQueue {
   *queue(most = () => Number.POSITIVE_INFINITY): Generator<Run, void, Unschedulable | undefined> {
     let closed: Set<string> | undefined;
     let least = Number.POSITIVE_INFINITY;
-    const isOpen = ({ ways, demand, limited }: Wish): boolean =>
+    const isOpen = ({ ways, demand, limited }: Requirement): boolean =>
       (ways !== null || !closed?.has(demand)) && (limited === null || !this.#limits.isFull(limited));
     const aside: Waiting[] = [];
     try {
       for (;;) {
         const next = this.#first(Math.min(most(), least - 1), isOpen);
         if (next === null) return;
-        const { run, wish, party } = next;
+        const { run, requirement, party: tenantQueue } = next;
         this.#offered = next;
-        const hopeless = yield run;
-        if (hopeless === true) {
-          if (wish.ways === null) closed = (closed ?? new Set<string>()).add(wish.demand);
-          else least = wish.ways;
-        } else if (typeof hopeless === 'string') {
-          closed = (closed ?? new Set<string>()).add(party.setApart(next, hopeless).demand);
+        const unschedulable = yield run;
+        if (unschedulable === true) {
+          if (requirement.ways === null) closed = (closed ?? new Set<string>()).add(requirement.demand);
+          else least = requirement.ways;
+        } else if (typeof unschedulable === 'string') {
+          closed = (closed ?? new Set<string>()).add(tenantQueue.setApart(next, unschedulable).demand);
         } else if (this.#waits(next)) {
-          party.hide(next);
+          tenantQueue.hide(next);
           aside.push(next);
         }
       }
@@ -99,9 +99,9 @@ export class RunQueue {
   }
 
   /** Regroups a function's queued runs after its concurrency limit is added or removed. */
-  sortAgain(isOfIt: (run: Run) => boolean): void {
+  sortAgain(matches: (run: Run) => boolean): void {
     for (const known of this.#known.values()) {
-      if (known.waiting === null || !isOfIt(known.waiting.run)) continue;
+      if (known.waiting === null || !matches(known.waiting.run)) continue;
       const { run } = known.waiting;
       this.#leave(known);
       this.#enter(run, known);
@@ -119,18 +119,19 @@ export class RunQueue {
   }
 
   /** The tenant queue that contains the run; undefined if it is not queued. */
-  partyOf(id: string): Pick<TenantQueue, 'noteStart' | 'paceMs'> | undefined {
+  tenantQueueOf(id: string): Pick<TenantQueue, 'noteStart' | 'paceMs'> | undefined {
     return this.#known.get(id)?.waiting?.party;
   }
 
   /** How many runs of a tenant and its sub-tenants are queued. */
   within(tenant: string): number {
     let count = 0;
-    for (const party of this.#parties.values()) if (isWithin(party.tenant, tenant)) count += party.size;
+    for (const tenantQueue of this.#tenantQueues.values())
+      if (isWithin(tenantQueue.tenant, tenant)) count += tenantQueue.size;
     return count;
   }
 
-  #know(run: Run): Known {
+  #register(run: Run): TrackedRun {
     const { id } = run.spec;
     const known = this.#known.get(id);
     if (known !== undefined) return known;
@@ -143,16 +144,17 @@ export class RunQueue {
     return waiting.known.waiting === waiting;
   }
 
-  #enter(run: Run, known: Known): void {
+  #enter(run: Run, known: TrackedRun): void {
     const { spec } = run;
     const tenant = tenantOf(spec);
-    const party = this.#parties.get(tenant) ?? new TenantQueue(tenant, this.#shares.pathOf(tenant));
-    this.#parties.set(tenant, party);
+    const tenantQueue =
+      this.#tenantQueues.get(tenant) ?? new TenantQueue(tenant, this.#shares.pathOf(tenant));
+    this.#tenantQueues.set(tenant, tenantQueue);
     known.waiting = {
       run,
       known,
-      party,
-      wish: wishOf(spec, this.#limits.limited(spec)),
+      party: tenantQueue,
+      requirement: requirementOf(spec, this.#limits.limited(spec)),
       priority: spec.priority ?? 0,
       startByMs: spec.startByMs ?? Number.POSITIVE_INFINITY,
       number: known.number,
@@ -160,34 +162,34 @@ export class RunQueue {
       ahead: undefined,
       behind: undefined,
     };
-    party.add(known.waiting);
+    tenantQueue.add(known.waiting);
     this.#size += 1;
   }
 
-  #leave(known: Known): void {
+  #leave(known: TrackedRun): void {
     const { waiting } = known;
     if (waiting === null) return;
-    const { party } = waiting;
+    const { party: tenantQueue } = waiting;
     known.waiting = null;
-    party.remove(waiting);
+    tenantQueue.remove(waiting);
     this.#size -= 1;
-    if (party.size === 0) this.#parties.delete(party.tenant);
+    if (tenantQueue.size === 0) this.#tenantQueues.delete(tenantQueue.tenant);
   }
 
-  #first(most: number, isOpen: (wish: Wish) => boolean): Waiting | null {
+  #first(most: number, isOpen: (requirement: Requirement) => boolean): Waiting | null {
     const compare = this.#shares.order();
     let best: Waiting | null = null;
-    for (const party of this.#parties.values()) {
-      const order: number = best === null ? -1 : compare(party.path, best.party.path);
-      const first = order > 0 ? undefined : party.first(most, isOpen);
+    for (const tenantQueue of this.#tenantQueues.values()) {
+      const order: number = best === null ? -1 : compare(tenantQueue.path, best.party.path);
+      const first = order > 0 ? undefined : tenantQueue.first(most, isOpen);
       if (first === undefined || (best !== null && order === 0 && best.number < first.number)) continue;
-      if (this.#shares.obstacle(first.run.spec, party.path) === null) best = first;
+      if (this.#shares.obstacle(first.run.spec, tenantQueue.path) === null) best = first;
     }
     return best;
   }
 }
 
-function wishOf(spec: RunSpec, limited: Wish['limited']): Wish {
+function requirementOf(spec: RunSpec, limited: Requirement['limited']): Requirement {
   // A best-effort run can start without free ways.
   const least = spec.yields === true ? 0 : leastWays(spec);
   const constraints = constraintKey(spec);

@@ -5,10 +5,10 @@
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { FunctionKey } from '../../state/task-versions.ts';
 import type { Account } from './fair-share.ts';
-import { type InLine, OrderedList } from './ordered-list.ts';
+import { type ListItem, OrderedList } from './ordered-list.ts';
 
 /** What a run requests. */
-export interface Wish {
+export interface Requirement {
   /** The fewest ways that it accepts; null if it has other requirements, which `demand` encodes. */
   readonly ways: number | null;
   readonly demand: string;
@@ -19,17 +19,17 @@ export interface Wish {
 }
 
 /** An unfinished run. */
-export interface Known {
+export interface TrackedRun {
   readonly number: number;
   /** Null if it has a committed or pending placement. */
   waiting: Waiting | null;
 }
 
-export interface Waiting extends InLine<Waiting> {
+export interface Waiting extends ListItem<Waiting> {
   readonly run: Run;
-  readonly known: Known;
+  readonly known: TrackedRun;
   readonly party: TenantQueue;
-  wish: Wish;
+  requirement: Requirement;
   readonly priority: number;
   readonly startByMs: number;
   /** Arrival order. A requeued run keeps its number. */
@@ -39,11 +39,11 @@ export interface Waiting extends InLine<Waiting> {
 /** How many recent starts are used to estimate a queue's pace. Fewer than `least` may be a single burst. */
 const STARTS = { least: 4, most: 64 } as const;
 
-type IsOpen = (wish: Wish) => boolean;
+type IsOpen = (requirement: Requirement) => boolean;
 
 /** Runs that request only ways. */
 class ByWays {
-  readonly #lines = [new OrderedList(isBefore)];
+  readonly #lists = [new OrderedList(isBefore)];
   /** Element n is the first run among those that request at most n ways. */
   readonly #firsts: (Waiting | undefined)[] = [undefined];
 
@@ -52,26 +52,26 @@ class ByWays {
   }
 
   add(waiting: Waiting, ways: number): void {
-    while (this.#lines.length <= ways) {
-      this.#lines.push(new OrderedList(isBefore));
+    while (this.#lists.length <= ways) {
+      this.#lists.push(new OrderedList(isBefore));
       this.#firsts.push(this.#firsts.at(-1));
     }
-    const line = this.#lines[ways];
+    const line = this.#lists[ways];
     line?.add(waiting);
-    if (line?.first === waiting) this.#lookFrom(ways);
+    if (line?.first === waiting) this.#updateFirstsFrom(ways);
   }
 
   remove(waiting: Waiting, ways: number): void {
-    const line = this.#lines[ways];
+    const line = this.#lists[ways];
     const wasFirst = line?.first === waiting;
     line?.remove(waiting);
-    if (wasFirst) this.#lookFrom(ways);
+    if (wasFirst) this.#updateFirstsFrom(ways);
   }
 
   /** Updates `#firsts` after the head of the list for `ways` has changed. */
-  #lookFrom(ways: number): void {
-    for (let upTo = ways; upTo < this.#lines.length; upTo += 1) {
-      const own = this.#lines[upTo]?.first;
+  #updateFirstsFrom(ways: number): void {
+    for (let upTo = ways; upTo < this.#lists.length; upTo += 1) {
+      const own = this.#lists[upTo]?.first;
       const fewer = this.#firsts[upTo - 1];
       const first = own === undefined || (fewer !== undefined && isBefore(fewer, own)) ? fewer : own;
       if (first === this.#firsts[upTo]) return;
@@ -121,41 +121,41 @@ export class TenantQueue {
   }
 
   /** Moves a run to the list for its soft-filter key, because nodes that suit other runs may not suit it. */
-  setApart(waiting: Waiting, kind: string): Wish {
-    const { demand, limited, isApart } = waiting.wish;
-    if (isApart) return waiting.wish;
+  setApart(waiting: Waiting, kind: string): Requirement {
+    const { demand, limited, isApart } = waiting.requirement;
+    if (isApart) return waiting.requirement;
     this.hide(waiting);
-    waiting.wish = { ways: null, demand: `${demand} by ${kind}`, limited, isApart: true };
+    waiting.requirement = { ways: null, demand: `${demand} by ${kind}`, limited, isApart: true };
     this.show(waiting);
-    return waiting.wish;
+    return waiting.requirement;
   }
 
   /** Makes a run eligible for `first`. */
   show(waiting: Waiting): void {
-    const { wish } = waiting;
-    if (wish.ways !== null) {
-      this.#byWays(wish.limited).add(waiting, wish.ways);
+    const { requirement } = waiting;
+    if (requirement.ways !== null) {
+      this.#byWays(requirement.limited).add(waiting, requirement.ways);
       return;
     }
-    const line = this.#others.get(keyOf(wish)) ?? new OrderedList(isBefore);
-    this.#others.set(keyOf(wish), line);
+    const line = this.#others.get(keyOf(requirement)) ?? new OrderedList(isBefore);
+    this.#others.set(keyOf(requirement), line);
     line.add(waiting);
   }
 
   /** Excludes a run from `first` until `show` is called. It still counts as queued. */
   hide(waiting: Waiting): void {
-    const { wish } = waiting;
-    if (wish.ways !== null) {
-      const { limited } = wish;
+    const { requirement } = waiting;
+    if (requirement.ways !== null) {
+      const { limited } = requirement;
       const byWays = this.#byWays(limited);
-      byWays.remove(waiting, wish.ways);
+      byWays.remove(waiting, requirement.ways);
       if (limited !== null && byWays.first(Number.POSITIVE_INFINITY) === undefined)
         this.#limited.delete(limited);
       return;
     }
-    const line = this.#others.get(keyOf(wish));
+    const line = this.#others.get(keyOf(requirement));
     line?.remove(waiting);
-    if (line?.first === undefined) this.#others.delete(keyOf(wish));
+    if (line?.first === undefined) this.#others.delete(keyOf(requirement));
   }
 
   /**
@@ -166,7 +166,7 @@ export class TenantQueue {
   first(most: number, isOpen: IsOpen): Waiting | undefined {
     let first = this.#unlimited.first(most);
     const compare = (head: Waiting | undefined): void => {
-      if (head !== undefined && (first === undefined || isBefore(head, first)) && isOpen(head.wish))
+      if (head !== undefined && (first === undefined || isBefore(head, first)) && isOpen(head.requirement))
         first = head;
     };
     for (const byWays of this.#limited.values()) compare(byWays.first(most));
@@ -184,7 +184,8 @@ export class TenantQueue {
   }
 }
 
-const keyOf = ({ demand, limited }: Wish): string => (limited === null ? demand : `${demand} ${limited}`);
+const keyOf = ({ demand, limited }: Requirement): string =>
+  limited === null ? demand : `${demand} ${limited}`;
 
 export function isBefore(left: Waiting, right: Waiting): boolean {
   if (left.priority !== right.priority) return left.priority > right.priority;

@@ -8,9 +8,9 @@ import type { RunTimes } from '../../state/types.ts';
 /** A run is slow if it takes this multiple of its usual time. */
 export const MUCH_LONGER = 3;
 /** The fewest samples that establish a usual time. */
-const FEWEST_TIMES = 3;
+const MIN_SAMPLES = 3;
 /** Only this many recent samples count, so that the estimate soon follows a function that becomes slower. */
-const LATEST_TIMES = 16;
+const RECENT_SAMPLES = 16;
 
 /**
  * The usual duration of the command at this input size, or else at the next larger size with data. Times measured in a
@@ -22,9 +22,9 @@ export function usualSeconds(
   profiles: readonly Pick<Profile, 'command' | 'inputSize' | 'profiler' | 'points'>[],
 ): number | null {
   const watched = runTimes
-    .filter((series) => series.command === command && series.times.length >= FEWEST_TIMES)
+    .filter((series) => series.command === command && series.times.length >= MIN_SAMPLES)
     .map(({ inputSize: size, times }) => {
-      const seconds = median(times.slice(-LATEST_TIMES).map((time) => time.seconds));
+      const seconds = median(times.slice(-RECENT_SAMPLES).map((time) => time.seconds));
       return { size, seconds };
     });
   const measured = profiles

@@ -11,7 +11,7 @@ import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';
 
 /** This many consecutive slow runs are unlikely to be chance, yet too few to have shifted the usual time. */
-const IN_A_ROW = 4;
+const SLOW_STREAK = 4;
 /** Shorter runs are ignored, because noise dominates their time on a busy machine. */
 const LEAST_SECONDS = 0.1;
 /** How long a node stays marked as slow. After that, one more slow run marks it again. */
@@ -58,13 +58,13 @@ export class SlowNodes {
     }
     const streak = (this.#streaks.get(node) ?? 0) + 1;
     this.#streaks.set(node, streak);
-    if (streak < IN_A_ROW) return;
+    if (streak < SLOW_STREAK) return;
     if (!this.has(node)) logger.warn({ peer: node, run: spec.id, seconds, usual }, 'node has slowed down');
     this.#untilMs.set(node, clock.monotonicMs() + SLOW_MS);
   }
 
   /** Expires old marks. Call periodically. */
-  look(): void {
+  expire(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [node, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(node);
   }

@@ -30,7 +30,7 @@ export function accessBackend(deps: BackendDependencies, access: MasterAccess): 
     createToken: (request, by) => access.run((master) => master.tokens.create(request, by)),
     rotateToken: (id, by) => access.run((master) => master.tokens.rotate(id, by)),
     revokeToken: (id) => access.run((master) => master.tokens.revoke(id)),
-    record: (deed) => access.run((master) => master.record(deed)),
+    record: (event) => access.run((master) => master.record(event)),
 
     auditTrail(sinceMs: number | null): readonly AuditEntry[] {
       const wanted = deps.stateStore.audit().filter(({ atMs }) => sinceMs === null || atMs >= sinceMs);

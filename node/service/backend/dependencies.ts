@@ -33,11 +33,11 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly changed: Pick<Signal, 'on'>;
   readonly consensus: Pick<
     Consensus<ApplyResult>,
-    'status' | 'onChange' | 'objections' | 'confirmLeadership'
+    'status' | 'onChange' | 'violations' | 'confirmLeadership'
   >;
   readonly stateStore: StateStore;
   readonly history: RunHistory;
-  readonly mesh: Pick<Mesh, 'id' | 'peers' | 'twins' | 'openHttp' | 'join' | 'call'>;
+  readonly mesh: Pick<Mesh, 'id' | 'peers' | 'duplicatePeers' | 'openHttp' | 'join' | 'call'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
   readonly keeper: BlobKeeper;
   readonly watch: RunWatch;

@@ -66,7 +66,9 @@ export function localBackend(
         name: options.name,
         version: options.version,
         consensus: deps.consensus.status(),
-        objections: deps.consensus.objections(),
+        objections: deps.consensus
+          .violations()
+          .map(({ peer, violation, count }) => ({ peer, objection: violation, count })),
         enforcement: deps.enforcement(),
         modelVersion: deps.host.info().version,
         removed: deps.isRemoved() ? REMOVED : null,

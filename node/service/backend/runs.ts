@@ -75,10 +75,10 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
         code: 'UNAVAILABLE',
         message: `run ${run.spec.id} has finished, but no reachable node has its output; try again later`,
       });
-    const receipt = receiptOf(run, (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.believed);
+    const estimate = receiptOf(run, (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.believed);
     const sizeFrom = deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await readValue(result.value));
-    return { run, functionName, stdout, stderr, receipt, value, sizeFrom };
+    return { run, functionName, stdout, stderr, receipt: estimate, value, sizeFrom };
   }
 
   async function readValue(value: ReturnValue): Promise<string | null> {
@@ -120,9 +120,9 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
         const admitted = await master.runs.run(request);
         if (!admitted.ok) return admitted;
         if (!admitted.value) return succeed({ mode: 'INOP' } as const);
-        const over = await finished(admitted.value.spec.id, signal, waitMs);
-        if (!over.ok) return over;
-        return succeed({ mode: over.value.spec.mode, view: await view(over.value) });
+        const ended = await finished(admitted.value.spec.id, signal, waitMs);
+        if (!ended.ok) return ended;
+        return succeed({ mode: ended.value.spec.mode, view: await view(ended.value) });
       });
     },
 

@@ -18,14 +18,14 @@ import type { StateStore } from '../../state/state-store.ts';
 import { eventOf } from './event-of.ts';
 
 /** An event takes about 200 bytes. */
-const KEPT_EVENTS = 16_384;
+const RETAINED_EVENTS = 16_384;
 /** Maximum events scanned per read, so that a reader that is far behind does not block the others. */
-const EVENTS_AT_ONCE = 256;
+const MAX_EVENTS_PER_READ = 256;
 const FORMER_MEMBERS = 64;
 
 export interface EventLogOptions {
   /** Minimum number of retained events. Up to twice as many are held. @default 16384 */
-  readonly keptEvents?: number;
+  readonly retainedEvents?: number;
 }
 
 /** A filter by function name matches in the caller's own tenant only; a task id matches in any visible tenant. */
@@ -36,23 +36,23 @@ function isInNameScope(event: ClusterEvent, { task, within }: EventFilter): bool
 
 export class EventLog implements EventFeed {
   readonly #kept: number;
-  readonly #news = new Signal();
+  readonly #appended = new Signal();
   /** Sorted by id. */
   #events: ClusterEvent[] = [];
   /** Events up to this id may have occurred but are not retained. */
-  #missingTo = 0;
+  #missingUpTo = 0;
   /** Names of removed members, for the events that requeue their runs shortly afterwards. */
-  readonly #former = new Map<NodeId, string>();
+  readonly #formerNames = new Map<NodeId, string>();
   #last = 0;
 
   constructor(
-    { keptEvents = KEPT_EVENTS }: EventLogOptions,
+    { retainedEvents = RETAINED_EVENTS }: EventLogOptions,
     {
       stateStore,
     }: { readonly stateStore: Pick<StateStore, 'run' | 'task' | 'member' | 'onApplied' | 'onReplaced'> },
   ) {
-    this.#kept = keptEvents;
-    const formerMember = (id: NodeId): string | null => this.#former.get(id) ?? null;
+    this.#kept = retainedEvents;
+    const formerMember = (id: NodeId): string | null => this.#formerNames.get(id) ?? null;
     stateStore.onApplied((command, result, applied) => {
       // The log is being replayed, or was replaced by another cluster's log.
       if (applied.index <= this.#last) this.#beginAfter(applied.index - 1);
@@ -69,9 +69,9 @@ export class EventLog implements EventFeed {
 
   read(after: EventId, filter: EventFilter): ReturnType<EventFeed['read']> {
     const missed: ClusterEvent[] =
-      after < this.#missingTo ? [{ type: 'events-missed', id: this.#missingTo, atMs: null, after }] : [];
+      after < this.#missingUpTo ? [{ type: 'events-missed', id: this.#missingUpTo, atMs: null, after }] : [];
     const from = this.#firstAfter(after);
-    const found = this.#events.slice(from, from + EVENTS_AT_ONCE);
+    const found = this.#events.slice(from, from + MAX_EVENTS_PER_READ);
     const isAll = from + found.length === this.#events.length;
     const upTo = isAll ? Math.max(after, this.#last) : (found.at(-1)?.id ?? after);
     const wanted = found.filter((event) => isWanted(event, filter) && isInNameScope(event, filter));
@@ -79,7 +79,7 @@ export class EventLog implements EventFeed {
   }
 
   onNews(listener: () => void): Cancel {
-    return this.#news.on(listener);
+    return this.#appended.on(listener);
   }
 
   #add(event: ClusterEvent): void {
@@ -87,15 +87,15 @@ export class EventLog implements EventFeed {
     this.#events.push(event);
     if (this.#events.length > 2 * this.#kept) {
       const dropped = this.#events.splice(0, this.#events.length - this.#kept);
-      this.#missingTo = dropped.at(-1)?.id ?? this.#missingTo;
+      this.#missingUpTo = dropped.at(-1)?.id ?? this.#missingUpTo;
     }
-    this.#news.raise();
+    this.#appended.raise();
   }
 
   #beginAfter(index: number): void {
     this.#events = [];
-    this.#missingTo = this.#last = index;
-    this.#news.raise();
+    this.#missingUpTo = this.#last = index;
+    this.#appended.raise();
   }
 
   #firstAfter(id: EventId): number {
@@ -110,8 +110,8 @@ export class EventLog implements EventFeed {
 
   #rememberName(event: ClusterEvent): void {
     if (event.type !== 'member-left' || event.nodeName === null) return;
-    this.#former.set(event.node, event.nodeName);
-    const [oldest] = this.#former.keys();
-    if (this.#former.size > FORMER_MEMBERS && oldest !== undefined) this.#former.delete(oldest);
+    this.#formerNames.set(event.node, event.nodeName);
+    const [oldest] = this.#formerNames.keys();
+    if (this.#formerNames.size > FORMER_MEMBERS && oldest !== undefined) this.#formerNames.delete(oldest);
   }
 }

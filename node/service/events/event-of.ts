@@ -14,12 +14,12 @@ export interface EventContext {
 }
 
 /** An event without the fields that all events share. */
-type Told = {
+type EventBody = {
   [T in ClusterEvent['type']]: Omit<Extract<ClusterEvent, { type: T }>, 'id' | 'atMs'>;
 }[ClusterEvent['type']];
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
-const cut = (text: string): string => text.slice(0, MAX_REASON_LENGTH);
+const truncate = (text: string): string => text.slice(0, MAX_REASON_LENGTH);
 
 /** Returns null if the command changed nothing that users follow. */
 export function eventOf(
@@ -29,16 +29,16 @@ export function eventOf(
   context: EventContext,
 ): ClusterEvent | null {
   if (!result.ok || wasKnown) return null;
-  const told = tell(command, result, former, context);
-  return told && { id: index, atMs: momentOf(command), ...told };
+  const body = bodyOf(command, result, former, context);
+  return body && { id: index, atMs: timeOf(command), ...body };
 }
 
-function tell(
+function bodyOf(
   command: Command,
   result: Extract<ApplyResult, { ok: true }>,
   former: Applied['former'],
   context: EventContext,
-): Told | null {
+): EventBody | null {
   const { stateStore } = context;
   const node = (id: NodeId) => ({
     node: id,
@@ -57,8 +57,10 @@ function tell(
       const names = { node, functionName: nameOfTask(run.spec.taskId, stateStore) };
       // Report only the start of a speculative attempt. If it wins, its result appears in the original run's event.
       if (run.spec.rivalOf !== undefined)
-        return command.type === 'run-create' ? tellRace(stateStore.run(run.spec.rivalOf.runId), names) : null;
-      return tellRun(command, run, names);
+        return command.type === 'run-create'
+          ? speculationEvent(stateStore.run(run.spec.rivalOf.runId), names)
+          : null;
+      return runEvent(command, run, names);
     }
     case 'task-create': {
       const { id, name, size, staged } = command.task;
@@ -109,7 +111,7 @@ interface Names {
   readonly functionName: string;
 }
 
-const aboutRun = ({ spec }: Run, { functionName }: Names) => ({
+const runFields = ({ spec }: Run, { functionName }: Names) => ({
   runId: spec.id,
   taskId: spec.taskId,
   functionName,
@@ -117,22 +119,22 @@ const aboutRun = ({ spec }: Run, { functionName }: Names) => ({
   ...ownerOf(spec),
 });
 
-function tellRace(run: Run | undefined, names: Names): Told | null {
+function speculationEvent(run: Run | undefined, names: Names): EventBody | null {
   if (run?.rival === undefined) return null;
   const { node, afterMs, expectedMs } = run.rival;
   const seconds = { afterSeconds: afterMs / 1000, expectedSeconds: expectedMs / 1000 };
-  return { type: 'run-raced', ...aboutRun(run, names), ...names.node(node), ...seconds };
+  return { type: 'run-raced', ...runFields(run, names), ...names.node(node), ...seconds };
 }
 
-function tellRun(
+function runEvent(
   command: Step<
     'run-create' | 'run-assign' | 'run-start' | 'run-requeue' | 'run-finish' | 'run-expire' | 'run-cancel'
   >,
   run: Run,
   names: Names,
-): Told {
+): EventBody {
   const { assignment, attempts, result, error } = run;
-  const about = aboutRun(run, names);
+  const about = runFields(run, names);
   const place = assignment && names.node(assignment.node);
   if (isTerminal(run)) {
     return {
@@ -140,20 +142,20 @@ function tellRun(
       ...about,
       ...(place ?? { node: null, nodeName: null }),
       attempt: attempts,
-      state: run.state as Extract<Told, { type: 'run-ended' }>['state'],
+      state: run.state as Extract<EventBody, { type: 'run-ended' }>['state'],
       exitStatus: result?.exitStatus ?? null,
       seconds: result && result.executionTimeNs / 1e9,
-      error: error && cut(error),
+      error: error && truncate(error),
     };
   }
   if (assignment === null || place === null) return { type: 'run-queued', ...about };
   const attempt = { ...about, ...place, attempt: assignment.attempt };
   switch (command.type) {
     case 'run-requeue':
-      return { type: 'run-requeued', ...attempt, reason: cut(command.reason) };
+      return { type: 'run-requeued', ...attempt, reason: truncate(command.reason) };
     // The program failed and will be retried.
     case 'run-finish':
-      return { type: 'run-requeued', ...attempt, reason: cut(error ?? '') };
+      return { type: 'run-requeued', ...attempt, reason: truncate(error ?? '') };
     case 'run-start':
       return { type: 'run-started', ...attempt };
     default:
@@ -162,7 +164,7 @@ function tellRun(
 }
 
 /** The time of the event, or null if the command has no timestamp. */
-function momentOf(command: Command): number | null {
+function timeOf(command: Command): number | null {
   switch (command.type) {
     case 'run-create':
       return command.assignment?.atMs ?? command.spec.createdAtMs;

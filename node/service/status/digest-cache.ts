@@ -18,9 +18,9 @@ export interface DigestCacheDependencies {
 export class DigestCache {
   readonly #deps: DigestCacheDependencies;
   #newest: ClusterDigest | null = null;
-  #heardAtMs = 0;
+  #receivedAtMs = 0;
   /** The last time at which this node was known to have applied all committed entries. Null if never. */
-  #wholeAtMs: number | null = null;
+  #caughtUpAtMs: number | null = null;
 
   constructor(dependencies: DigestCacheDependencies) {
     this.#deps = dependencies;
@@ -31,7 +31,7 @@ export class DigestCache {
   }
 
   /** Stores a digest. Returns false if it is rejected or is a recent duplicate. */
-  hear(digest: ClusterDigest): boolean {
+  receive(digest: ClusterDigest): boolean {
     const { status, clock } = this.#deps;
     const { leader, term } = status();
     if (digest.master !== leader || digest.term !== term) return false;
@@ -40,29 +40,29 @@ export class DigestCache {
     if (known?.master === leader && known.term === term) {
       if (digest.commitIndex < known.commitIndex) return false;
       const isRepeated = digest.commitIndex === known.commitIndex;
-      if (isRepeated && now - this.#heardAtMs < REPEAT_MS) return false;
+      if (isRepeated && now - this.#receivedAtMs < REPEAT_MS) return false;
     }
     this.#newest = digest;
-    this.#heardAtMs = now;
-    this.#noteWholeness();
+    this.#receivedAtMs = now;
+    this.#recordCaughtUp();
     return true;
   }
 
   /** An upper bound on how stale this node's state is, in milliseconds. Null if unknown. */
   staleMs(): number | null {
-    this.#noteWholeness();
-    return this.#wholeAtMs === null ? null : this.#deps.clock.monotonicMs() - this.#wholeAtMs;
+    this.#recordCaughtUp();
+    return this.#caughtUpAtMs === null ? null : this.#deps.clock.monotonicMs() - this.#caughtUpAtMs;
   }
 
-  #noteWholeness(): void {
-    if (this.isCaughtUp()) this.#wholeAtMs = this.#heardAtMs;
+  #recordCaughtUp(): void {
+    if (this.isCaughtUp()) this.#caughtUpAtMs = this.#receivedAtMs;
   }
 
   /** Whether this node has applied the commit index in the current master's digest. Earlier terms prove nothing. */
   isCaughtUp(): boolean {
     const { leader, term, appliedIndex } = this.#deps.status();
     const newest = this.#newest;
-    const isMasters = leader !== null && newest?.master === leader && newest.term === term;
-    return isMasters && newest.commitIndex <= appliedIndex;
+    const isFromMaster = leader !== null && newest?.master === leader && newest.term === term;
+    return isFromMaster && newest.commitIndex <= appliedIndex;
   }
 }

@@ -9,9 +9,9 @@ const PERIOD_MS = 1_000;
 const PERIODS = 10;
 const LATE_PERIODS = 3;
 /** How long the health warning lasts after a late period. */
-const TELL_MS = 60_000;
+const WARNING_MS = 60_000;
 /** Minimum time between transfers. If every machine is overloaded, repeated transfers only add load. */
-const STAY_MS = 300_000;
+const MIN_TRANSFER_INTERVAL_MS = 300_000;
 
 export interface EventLoopMonitorOptions {
   /** The time within which followers must receive a heartbeat from the master. */
@@ -22,7 +22,7 @@ export interface EventLoopMonitorDependencies {
   /** The longest event loop delay since the previous call, in milliseconds. */
   readonly readLag: () => number;
   /** Starts a leadership transfer. Returns false if this node is not the leader or has no successor. */
-  readonly handOver: () => boolean;
+  readonly transferLeadership: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -33,8 +33,8 @@ export class EventLoopMonitor {
   /** Monotonic times of the late periods, oldest first. */
   #late: number[] = [];
   #worstMs = 0;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
-  #handedOverAtMs = Number.NEGATIVE_INFINITY;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  #transferredAtMs = Number.NEGATIVE_INFINITY;
   #stop: Cancel | null = null;
 
   constructor({ electionTimeoutMs }: EventLoopMonitorOptions, dependencies: EventLoopMonitorDependencies) {
@@ -55,23 +55,23 @@ export class EventLoopMonitor {
   /** A health warning for the operator, or null. */
   get trouble(): string | null {
     const last = this.#late.at(-1);
-    if (last === undefined || this.#deps.clock.monotonicMs() - last > TELL_MS) return null;
+    if (last === undefined || this.#deps.clock.monotonicMs() - last > WARNING_MS) return null;
     return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
   }
 
   #look(): void {
-    const { readLag, handOver, clock, logger } = this.#deps;
+    const { readLag, transferLeadership, clock, logger } = this.#deps;
     const lagMs = readLag();
     if (lagMs < this.#boundMs) return;
     const now = clock.monotonicMs();
     if (this.trouble === null) this.#worstMs = 0;
     this.#worstMs = Math.max(this.#worstMs, lagMs);
     this.#late = [...this.#late.filter((at) => now - at < PERIODS * PERIOD_MS), now];
-    if (now - this.#toldAtMs >= TELL_MS) {
-      this.#toldAtMs = now;
+    if (now - this.#warnedAtMs >= WARNING_MS) {
+      this.#warnedAtMs = now;
       logger.warn({ ms: Math.round(lagMs) }, 'the event loop was blocked');
     }
-    if (this.#late.length < LATE_PERIODS || now - this.#handedOverAtMs < STAY_MS) return;
-    if (handOver()) this.#handedOverAtMs = now;
+    if (this.#late.length < LATE_PERIODS || now - this.#transferredAtMs < MIN_TRANSFER_INTERVAL_MS) return;
+    if (transferLeadership()) this.#transferredAtMs = now;
   }
 }

@@ -26,7 +26,7 @@ export class Gossiper {
   readonly #deps: GossiperDependencies;
   #sequence = 0;
   #publishedAtMs = Number.NEGATIVE_INFINITY;
-  #due: Cancel | null = null;
+  #cancelPublish: Cancel | null = null;
   #stops: Cancel[] = [];
 
   constructor(dependencies: GossiperDependencies) {
@@ -35,18 +35,18 @@ export class Gossiper {
 
   start(): void {
     const { clock, changed } = this.#deps;
-    this.#stops = [clock.every(HEARTBEAT_MS, () => this.#beat()), changed.on(() => this.#publishSoon())];
+    this.#stops = [clock.every(HEARTBEAT_MS, () => this.#tick()), changed.on(() => this.#publishSoon())];
     this.publish();
   }
 
   stop(): void {
-    this.#due?.();
-    this.#due = null;
+    this.#cancelPublish?.();
+    this.#cancelPublish = null;
     for (const stop of this.#stops.splice(0)) stop();
   }
 
   /** The digest is published every second. Capacity is published less often as the cluster grows. */
-  #beat(): void {
+  #tick(): void {
     if (this.#dueInMs() <= 0) this.publish();
     else this.#publishDigest();
   }
@@ -57,14 +57,16 @@ export class Gossiper {
   }
 
   #publishSoon(): void {
-    if (this.#due !== null) return;
-    this.#due = this.#deps.clock.after(Math.max(COALESCE_MS, this.#dueInMs()), () => this.publish());
+    if (this.#cancelPublish !== null) return;
+    this.#cancelPublish = this.#deps.clock.after(Math.max(COALESCE_MS, this.#dueInMs()), () =>
+      this.publish(),
+    );
   }
 
   publish(): void {
     const { self, statusCache, mesh, clock } = this.#deps;
-    this.#due?.();
-    this.#due = null;
+    this.#cancelPublish?.();
+    this.#cancelPublish = null;
     this.#publishedAtMs = clock.monotonicMs();
     this.#sequence += 1;
     const notice = { ...self.capacity(), sequence: this.#sequence };

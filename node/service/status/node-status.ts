@@ -30,7 +30,7 @@ export interface NodeStatusReporterOptions {
 }
 
 export interface NodeStatusReporterDependencies extends ClusterViewDependencies {
-  readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'twins'>;
+  readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
   readonly topology: Topology;
   readonly worker: Pick<Worker, 'capacity' | 'held'>;
   readonly profilers: Pick<ProfilerSet, 'names'>;
@@ -42,18 +42,18 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
     readonly limitStatus: LimitStatus | null;
   };
   readonly host: Pick<ModelHost, 'info'>;
-  readonly modelKeeper: Pick<ModelSync, 'trouble'>;
-  readonly seat: Pick<MasterLifecycle, 'master'>;
+  readonly modelSync: Pick<ModelSync, 'trouble'>;
+  readonly masterLifecycle: Pick<MasterLifecycle, 'master'>;
   readonly check: Pick<StateCheck, 'newest'>;
   readonly readMachine: () => MachineReading;
   /** Whether this node currently starts new runs. */
   readonly takesRuns: () => boolean;
   /** Health warnings for the operator, one clause each. */
-  readonly troubles: () => readonly string[];
+  readonly healthWarnings: () => readonly string[];
   /** How this node confines runs to their ways. */
   readonly enforcement: () => NodeEnforcement;
   /** The last digest received, or null. */
-  readonly heard: () => ClusterDigest | null;
+  readonly lastDigest: () => ClusterDigest | null;
   /** The address of this node's REST API. */
   readonly rest: { readonly url: string };
 }
@@ -70,7 +70,7 @@ export class NodeStatusReporter {
   }
 
   capacity(): Omit<CapacityNotice, 'sequence'> {
-    const { mesh, topology, worker, profilers, host, enforcement, readMachine, takesRuns, troubles } =
+    const { mesh, topology, worker, profilers, host, enforcement, readMachine, takesRuns, healthWarnings } =
       this.#deps;
     const { version: modelVersion } = host.info();
     const { name, version, labels, memoryLimit } = this.#options;
@@ -95,14 +95,14 @@ export class NodeStatusReporter {
       profilers: profilers.names(),
       modelVersion,
       takesRuns: takesRuns(),
-      troubles: troubles(),
+      troubles: healthWarnings(),
     };
   }
 
   /** Null while this node isn't master. */
   digest(): ClusterDigest | null {
-    const { consensus, stateStore, mesh, seat, check } = this.#deps;
-    if (!seat.master) return null;
+    const { consensus, stateStore, mesh, masterLifecycle, check } = this.#deps;
+    if (!masterLifecycle.master) return null;
     const { term, commitIndex } = consensus.status();
     return {
       term,
@@ -116,7 +116,7 @@ export class NodeStatusReporter {
   }
 
   inspection(): Inspection {
-    const { mesh, worker, stateStore, host, modelKeeper, heard, rest, launcher } = this.#deps;
+    const { mesh, worker, stateStore, host, modelSync, lastDigest, rest, launcher } = this.#deps;
     const { name, version } = this.#options;
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
@@ -125,8 +125,8 @@ export class NodeStatusReporter {
       capacity: this.capacity(),
       held: worker.held(),
       ...(launcher.limitStatus && { limits: launcher.limitStatus }),
-      digest: heard(),
-      model: { ...host.info(), current: stateStore.models.current, trouble: modelKeeper.trouble },
+      digest: lastDigest(),
+      model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.trouble },
       tables: { versions: stateStore.versions(), fingerprint: stateStore.fingerprint() },
     };
   }

@@ -12,7 +12,7 @@ import type { StateStore } from '../../state/state-store.ts';
 const CHANGES = 10_000;
 const LONG_QUEUE = 5000;
 /** Number of retained checksums. A node may be ahead of or behind the digest that it receives. */
-const KEPT = 4;
+const RETAINED_FINGERPRINTS = 4;
 
 export interface StateCheckOptions {
   /** Number of changes between checksums. @default 10000 */
@@ -22,7 +22,7 @@ export interface StateCheckOptions {
 export interface StateCheckDependencies {
   readonly stateStore: Pick<StateStore, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
   /** The last digest received, or null. */
-  readonly heard: () => ClusterDigest | null;
+  readonly lastDigest: () => ClusterDigest | null;
 }
 
 export class StateCheck {
@@ -62,7 +62,7 @@ export class StateCheck {
 
   /** A health warning for the operator, or null. */
   get trouble(): string | null {
-    const theirs = this.#deps.heard()?.checksum;
+    const theirs = this.#deps.lastDigest()?.checksum;
     const own = this.#own.find(({ number }) => number === theirs?.number);
     if (theirs === undefined || own === undefined || own.sha256 === theirs.sha256) return null;
     return "its replicated state differs from the master's, so one of them has a memory or disk fault: examine both; if only this node reports it, remove the node and its data directory, and rejoin";
@@ -90,7 +90,7 @@ export class StateCheck {
       hash.update(chunk);
       await breathe();
     }
-    this.#own = [...this.#own.slice(1 - KEPT), { number, sha256: hash.digest('hex') }];
+    this.#own = [...this.#own.slice(1 - RETAINED_FINGERPRINTS), { number, sha256: hash.digest('hex') }];
     this.#isBusy = false;
   }
 }

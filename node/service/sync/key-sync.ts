@@ -42,16 +42,16 @@ export class KeySync {
     const { clock, stateStore, mesh } = this.#deps;
     this.#state = 'idle';
     this.#stops = [
-      clock.every(PERIOD_MS, () => void this.#follow()),
+      clock.every(PERIOD_MS, () => void this.#sync()),
       stateStore.onApplied((command) => {
-        const isNews = command.type === 'cluster-key-put' || command.type === 'task-secrets';
+        const isRelevant = command.type === 'cluster-key-put' || command.type === 'task-secrets';
         const isOwnAdmission =
           (command.type === 'member-put' || command.type === 'member-admit') && command.member.id === mesh.id;
-        if (isNews || isOwnAdmission) this.#soon();
+        if (isRelevant || isOwnAdmission) this.#scheduleSync();
       }),
-      stateStore.onReplaced(() => this.#soon()),
+      stateStore.onReplaced(() => this.#scheduleSync()),
     ];
-    void this.#follow();
+    void this.#sync();
   }
 
   stop(): void {
@@ -96,20 +96,20 @@ export class KeySync {
     return [...keysInUse(stateStore)].filter((id) => keys.key(id) === null);
   }
 
-  #soon(): void {
+  #scheduleSync(): void {
     this.#failures = 0;
-    this.#deps.clock.after(0, () => void this.#follow());
+    this.#deps.clock.after(0, () => void this.#sync());
   }
 
   /** Never rejects. */
-  async #follow(): Promise<void> {
+  async #sync(): Promise<void> {
     const { clock, stateStore, keys, logger } = this.#deps;
     if (this.#state !== 'idle') return;
     this.#state = 'working';
     this.#retry?.();
     this.#retry = null;
     try {
-      for (const id of this.#missing()) await this.#ask(id);
+      for (const id of this.#missing()) await this.#request(id);
       const { current } = stateStore.clusterKey;
       if (current !== null) await keys.forgetOld(current, keysInUse(stateStore));
       this.#failures = this.#missing().length === 0 ? 0 : this.#failures + 1;
@@ -120,7 +120,7 @@ export class KeySync {
     if (this.#isStopped()) return;
     this.#state = 'idle';
     if (this.#failures === 0) return;
-    this.#retry = clock.after(backOff(RETRY, this.#failures - 1), () => void this.#follow());
+    this.#retry = clock.after(backOff(RETRY, this.#failures - 1), () => void this.#sync());
   }
 
   /** A method, because the state can change during an `await`. */
@@ -129,7 +129,7 @@ export class KeySync {
   }
 
   /** Requests a key from the other members, starting with the master, which needs the keys to decrypt secrets. */
-  async #ask(id: KeyId): Promise<void> {
+  async #request(id: KeyId): Promise<void> {
     const { stateStore, keys, consensus, mesh, logger } = this.#deps;
     const { leader } = consensus.status();
     const others = stateStore.members().filter((member) => member.mayVote && member.id !== mesh.id);

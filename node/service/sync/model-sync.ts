@@ -37,7 +37,7 @@ export class ModelSync {
   #retry: Cancel | null = null;
   #failures = 0;
   /** The last reported failure. The same failure is not logged as a warning twice. */
-  #told: string | null = null;
+  #lastFailure: string | null = null;
 
   constructor(dependencies: ModelSyncDependencies) {
     this.#deps = dependencies;
@@ -48,10 +48,10 @@ export class ModelSync {
     this.#stops = [
       this.#deps.stateStore.onApplied((command) => {
         // Deferred, so that only the last of the versions in a replayed log is loaded.
-        if (command.type === 'model-put' || command.type === 'model-select') this.#soon();
+        if (command.type === 'model-put' || command.type === 'model-select') this.#scheduleSync();
         if (command.type === 'profile-put') this.#warmUp();
       }),
-      this.#deps.stateStore.onReplaced(() => this.#soon()),
+      this.#deps.stateStore.onReplaced(() => this.#scheduleSync()),
     ];
     void this.follow();
   }
@@ -64,7 +64,7 @@ export class ModelSync {
 
   /** Why this node lacks the selected version. Null if it has loaded that version or is about to. */
   get trouble(): string | null {
-    return this.#told;
+    return this.#lastFailure;
   }
 
   /** Loads the selected version, repeating if the selection changes meanwhile. Returns early on failure. */
@@ -75,18 +75,18 @@ export class ModelSync {
     this.#retry?.();
     this.#retry = null;
     try {
-      while (this.#state === 'working' && this.#wanted() !== this.#held()) {
-        const version = this.#wanted();
+      while (this.#state === 'working' && this.#wantedVersion() !== this.#loadedVersion()) {
+        const version = this.#wantedVersion();
         const outcome = await this.#take(version);
-        if (this.#wanted() !== version) continue;
+        if (this.#wantedVersion() !== version) continue;
         if (!outcome.ok) return this.#failed(version, outcome.error);
         this.#failures = 0;
-        this.#told = null;
+        this.#lastFailure = null;
         const { sha256 } = this.#deps.host.info();
         this.#deps.logger.info({ version, sha256 }, 'model version in use');
         this.#deps.onChange();
       }
-      this.#told = null;
+      this.#lastFailure = null;
     } finally {
       if (this.#state === 'working') this.#state = 'idle';
     }
@@ -98,12 +98,12 @@ export class ModelSync {
     if (stateStore.versions().profiles > 0) void host.warmUp();
   }
 
-  #wanted(): number {
+  #wantedVersion(): number {
     return this.#deps.stateStore.models.current;
   }
 
   /** A host with no loaded weights counts as having the shipped version. */
-  #held(): number {
+  #loadedVersion(): number {
     return this.#deps.host.info().version ?? SHIPPED_VERSION;
   }
 
@@ -134,14 +134,14 @@ export class ModelSync {
     const delayMs = backOff(RETRY, this.#failures);
     this.#failures += 1;
     const trouble = `version ${version} can't be used: ${reason}`;
-    const fields = { version, reason, keeps: this.#held(), retryMs: delayMs };
-    if (trouble === this.#told) this.#deps.logger.debug(fields, 'model version missing');
+    const fields = { version, reason, keeps: this.#loadedVersion(), retryMs: delayMs };
+    if (trouble === this.#lastFailure) this.#deps.logger.debug(fields, 'model version missing');
     else this.#deps.logger.warn(fields, 'model version missing');
-    this.#told = trouble;
+    this.#lastFailure = trouble;
     if (this.#state !== 'stopped') this.#retry = this.#deps.clock.after(delayMs, () => void this.follow());
   }
 
-  #soon(): void {
+  #scheduleSync(): void {
     this.#failures = 0;
     this.#deps.clock.after(0, () => void this.follow());
   }

@@ -5,7 +5,13 @@
 
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { Signal } from '../../../node/lib/signal.ts';
-import { giveBack, largestLoan, lend, openWays, promote } from '../../../node/llc/allocation/allocator.ts';
+import {
+  allocate,
+  largestAllocation,
+  openWays,
+  promote,
+  release,
+} from '../../../node/llc/allocation/allocator.ts';
 import { openDomain } from '../../../node/llc/allocation/domain.ts';
 import type { WayState } from '../../../node/llc/allocation/types.ts';
 import type { Dispatch, HeldAttempt } from '../../../protocols/schema/attempt.ts';
@@ -56,7 +62,7 @@ export class Machine {
   /** Finished attempts whose reports the master has not accepted yet. */
   readonly #reporting = new Set<Dispatch>();
   #ways: WayState = nothingLent();
-  #known = { state: this.#ways, free: largestLoan(this.#ways, 0) };
+  #known = { state: this.#ways, free: largestAllocation(this.#ways, 0) };
   #bootedAtMs: number;
   #isUp = true;
 
@@ -130,7 +136,7 @@ export class Machine {
   /** The result is cached, because a way state is immutable. */
   #freeWays(): number {
     if (this.#known.state !== this.#ways)
-      this.#known = { state: this.#ways, free: largestLoan(this.#ways, 0) };
+      this.#known = { state: this.#ways, free: largestAllocation(this.#ways, 0) };
     return this.#known.free;
   }
 
@@ -139,7 +145,7 @@ export class Machine {
     const known = this.#attempts.get(runId);
     if (known?.dispatch.attempt === dispatch.attempt) return { type: 'ok' };
     this.#free(runId);
-    const loan = lend(this.#ways, { id: runId, domain: 0, ways, sensitive });
+    const loan = allocate(this.#ways, { id: runId, domain: 0, ways, sensitive });
     if (!loan.ok || this.#attempts.size >= CPUS) {
       const message = loan.ok ? 'all CPUs are taken' : loan.error.message;
       return { type: 'refused', code: 'FULL', message };
@@ -166,7 +172,7 @@ export class Machine {
     if (attempt === undefined) return;
     attempt.end();
     this.#attempts.delete(runId);
-    this.#ways = giveBack(this.#ways, runId).state;
+    this.#ways = release(this.#ways, runId).state;
     for (let next = promote(this.#ways); next !== null; next = promote(this.#ways)) this.#ways = next.state;
     this.changed.raise();
   }

@@ -4,7 +4,7 @@
  */
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
-import { deliverReport, deliverStarted, fetchPart, RpcRouter } from '../../../node/daemon/rpc-router.ts';
+import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { RunHistory } from '../../../node/history/run-history.ts';
 import { Invocations } from '../../../node/invoke/invocations.ts';
 import type { Logger, Random } from '../../../node/lib/ports.ts';
@@ -58,7 +58,7 @@ const MASTER_OPTIONS: MasterOptions = {
   buildTimeLimitMs: 60_000,
 };
 /** Keeps logs short, so that nodes take and transfer snapshots. */
-const LOG = { imageEntries: 300, keptEntries: 60 };
+const LOG = { snapshotEntries: 300, trailingEntries: 60 };
 const SLOWEST_SYNC_MS = 8;
 /** Opened once up front, so that real disk latency cannot affect the simulation. */
 const NO_KEYS = await KeyRing.open('/nowhere/at/all');
@@ -121,7 +121,7 @@ export class WholeNode implements Listener {
         machine: stateStore,
         logger,
         link: { send: (to, frame) => network.frame(this, to, frame) },
-        fetchPart: (...part) => fetchPart(mesh, ...part),
+        fetchChunk: (...part) => fetchChunk(mesh, ...part),
       },
     );
     const { consensus } = this;

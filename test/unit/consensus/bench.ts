@@ -9,7 +9,7 @@ import type {
   Persist,
   Proposed,
 } from '../../../node/consensus/messages.ts';
-import type { Objection } from '../../../node/consensus/objections.ts';
+import type { Objection } from '../../../node/consensus/protocol-violations.ts';
 import { Replica } from '../../../node/consensus/replica.ts';
 import type { Configuration, Entry, NodeId } from '../../../node/consensus/types.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
@@ -67,9 +67,9 @@ export class BenchNode {
         this.behind = behind;
         this.trace?.(`${this.id} needs the state of ${behind.leader} at ${behind.index}`);
       },
-      refused: ({ peer, objection }) => {
-        this.refused.push(objection);
-        this.trace?.(`${this.id} refuses ${peer}: ${objection}`);
+      refused: ({ peer, violation }) => {
+        this.refused.push(violation);
+        this.trace?.(`${this.id} refuses ${peer}: ${violation}`);
       },
     });
     this.replica.begin();
@@ -231,7 +231,7 @@ export class Bench {
 const DEFAULTS: Omit<CoreOptions, 'id'> = {
   heartbeatTicks: 1,
   electionTicks: ELECTION_TICKS,
-  hurryTicks: 3,
+  fastElectionTicks: 3,
   maxAppendBytes: 1_000_000,
   windowAppends: 8,
   maxUncommittedBytes: 1_000_000,

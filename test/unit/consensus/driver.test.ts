@@ -235,7 +235,7 @@ test('a frame with an implausible term is dropped, and consensus continues', asy
   }
   assert.equal(a?.driver.status().term, term);
   assert.deepEqual(
-    a?.driver.objections().map(({ peer, objection, count }) => [peer, objection, count]),
+    a?.driver.violations().map(({ peer, violation, count }) => [peer, violation, count]),
     [['b', 'absurd-term', 2]],
   );
   assert.equal((await a?.propose('x'))?.ok, true);

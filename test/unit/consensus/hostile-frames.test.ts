@@ -404,7 +404,7 @@ test('invalid frames are dropped, counted and logged once a minute, and the node
     for (const frame of frames) a?.driver.receive('c', encodeMessage(frame));
   a?.driver.receive('c', Uint8Array.of(255, 1, 2));
   assert.deepEqual(
-    a?.driver.objections().map(({ peer, objection, count }) => [peer, objection, count]),
+    a?.driver.violations().map(({ peer, violation, count }) => [peer, violation, count]),
     [
       ['c', 'second-leader', 2000],
       ['c', 'acknowledges-too-much', 1000],

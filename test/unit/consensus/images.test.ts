@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { ConsensusOptions } from '../../../node/consensus/options.ts';
 import { Rig, type RigNode } from './rig.ts';
 
-const SHORT: Partial<ConsensusOptions> = { imageEntries: 50, keptEntries: 10 };
+const SHORT: Partial<ConsensusOptions> = { snapshotEntries: 50, trailingEntries: 10 };
 
 async function proposeMany(node: RigNode, from: number, to: number): Promise<void> {
   for (let number = from; number <= to; number += 1) assert.ok((await node.propose(String(number))).ok);
@@ -104,7 +104,7 @@ test("a snapshot from a term above the node's current term is not installed", as
 
 test('a reset during a snapshot leaves none of it behind', async () => {
   await using rig = new Rig();
-  const [a] = await rig.cluster(['a'], { imageEntries: 5, keptEntries: 0 });
+  const [a] = await rig.cluster(['a'], { snapshotEntries: 5, trailingEntries: 0 });
   const store = rig.stores.get('a');
   assert.ok(a && store);
   await proposeMany(a, 1, 30);

@@ -100,7 +100,7 @@ test('a leader that is no longer a member is replaced before it is removed', () 
 
 test('no step is proposed that the remaining voters could not commit', () => {
   // c leaves while b is down. a alone is not a majority of a and b, so b must be demoted first.
-  const view = { self: 'a', maxVoters: 5, members: members('a b-'), answering: ['a', 'c'] };
+  const view = { self: 'a', maxVoters: 5, members: members('a b-'), responsive: ['a', 'c'] };
   const { steps } = settle({ ...view, configuration: configuration('a b c') });
   assert.deepEqual(steps, ['demote b', 'remove c']);
 });
@@ -142,7 +142,7 @@ const anyView: fc.Arbitrary<MembershipView> = fc
       members: ids
         .filter((id, position) => id === 'a' || wanted[position] === true)
         .map((id) => ({ id, alive: true, caughtUp: true, mayVote: !workers.has(id) })),
-      answering: ids,
+      responsive: ids,
     };
   });
 
@@ -167,13 +167,13 @@ test('with any minority down, the plan converges and no step loses the live majo
   fc.assert(
     fc.property(anyView, fc.array(fc.boolean(), { minLength: 8, maxLength: 8 }), (view, downs) => {
       const isDown = (id: string): boolean => id !== 'a' && downs[id.charCodeAt(0) - 97] === true;
-      const answering = (view.answering ?? []).filter((id) => !isDown(id));
+      const responsive = (view.responsive ?? []).filter((id) => !isDown(id));
       const living = (at: Configuration): boolean =>
-        at.voters.filter((id) => answering.includes(id)).length >= quorum(at);
+        at.voters.filter((id) => responsive.includes(id)).length >= quorum(at);
       fc.pre(living(view.configuration));
       const seen = {
         ...view,
-        answering,
+        responsive,
         members: view.members.map((member) => ({ ...member, alive: !isDown(member.id) })),
       };
       let at = view.configuration;

@@ -1,7 +1,7 @@
 /** A read from a leader returns the latest state or fails (Raft, section 8; thesis, section 6.4). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ReadDesk } from '../../../node/consensus/read-desk.ts';
+import { ReadIndexQueue } from '../../../node/consensus/read-index-queue.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { ELECTION_TICKS, type Letter, threeVoters } from './bench.ts';
 import { Rig } from './rig.ts';
@@ -115,9 +115,9 @@ test('a single node is confirmed immediately; a follower or a partitioned leader
 });
 
 test('a read that arrives in the same turn as a failure of all reads is still answered', () => {
-  const desk = new ReadDesk();
+  const desk = new ReadIndexQueue();
   const told: boolean[] = [];
-  const ask = (): boolean => desk.enter(({ ok }) => told.push(ok));
+  const ask = (): boolean => desk.enqueue(({ ok }) => told.push(ok));
   assert.ok(ask());
   desk.failAll({ code: 'UNKNOWN' });
   assert.ok(ask());

@@ -218,7 +218,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
 });
 
 test('a lost connection to the leader brings a new one well before the election timeout; a false alarm changes nothing', () => {
-  const bench = threeVoters({ heartbeatTicks: 1, electionTicks: 100, hurryTicks: 20 });
+  const bench = threeVoters({ heartbeatTicks: 1, electionTicks: 100, fastElectionTicks: 20 });
   for (let tick = 0; tick < 110; tick++) bench.node('a').tick();
   bench.deliver();
   assert.equal(bench.node('a').core.head().role, 'leader');
@@ -236,7 +236,7 @@ test('followers that lose the leader together stagger their campaigns to avoid s
     ['a', 'b', 'c'],
     ['a', 'b', 'c', 'd', 'e'],
   ]) {
-    const bench = new Bench(ids, voters(...ids), { electionTicks: 30, hurryTicks: 8 });
+    const bench = new Bench(ids, voters(...ids), { electionTicks: 30, fastElectionTicks: 8 });
     for (const each of ids) bench.node(each).luck = 0;
     bench.campaign('a');
     for (const term of [3, 4]) {

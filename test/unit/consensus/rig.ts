@@ -1,9 +1,9 @@
 /** Drivers with a virtual clock and an in-memory network. */
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
-import type { ImagePart } from '../../../node/consensus/images.ts';
 import type { LogStore } from '../../../node/consensus/log-store.ts';
 import type { ConsensusOptions } from '../../../node/consensus/options.ts';
+import type { SnapshotChunk } from '../../../node/consensus/snapshotter.ts';
 import type { NodeId, Restoration, StateMachine } from '../../../node/consensus/types.ts';
 import type { Random } from '../../../node/lib/ports.ts';
 import { prng } from '../../simulation/prng.ts';
@@ -53,9 +53,9 @@ export class RigNode implements AsyncDisposable {
         random: rig.random,
         link: { send: (to, frame) => rig.carry(id, to, frame) },
         machine: this.machine,
-        fetchPart: async (from, ...asked) => {
+        fetchChunk: async (from, ...asked) => {
           if (!rig.isHeard(from, id)) return null;
-          const part = await rig.node(from).driver.imagePart(...asked);
+          const part = await rig.node(from).driver.snapshotChunk(...asked);
           return part && rig.spoil(part);
         },
         logger: { ...silentLogger, error: rig.tell, warn: rig.tell },
@@ -84,7 +84,7 @@ export class Rig implements AsyncDisposable {
   reads: (to: NodeId, frame: Uint8Array) => boolean = () => true;
   frames = 0;
   /** Lets a test alter or drop a snapshot chunk in transit. */
-  spoil: (part: ImagePart) => ImagePart | null = (part) => part;
+  spoil: (part: SnapshotChunk) => SnapshotChunk | null = (part) => part;
   /** What was logged as a warning or an error. */
   readonly told: { readonly peer?: unknown }[] = [];
   readonly tell = (fields: object): void => void this.told.push(fields);

@@ -1,6 +1,6 @@
 /** A naive reference model of the way allocator, which counts ways and searches all positions. */
 import assert from 'node:assert/strict';
-import { freeMask, unpromisedWays } from '../../../node/llc/allocation/domain.ts';
+import { freeMask, unreservedWays } from '../../../node/llc/allocation/domain.ts';
 import { poolFloor } from '../../../node/llc/allocation/pool.ts';
 import type { Span } from '../../../node/llc/allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../../../node/llc/allocation/types.ts';
@@ -90,7 +90,7 @@ export function movedWays(before: DomainState, after: DomainState): number {
  * none works. Only for small domains. The pool may go anywhere at its minimum size.
  */
 export function bruteForce(domain: DomainState, limits: PoolLimits, ways: number): number | null {
-  if (ways > unpromisedWays(domain, limits)) return null;
+  if (ways > unreservedWays(domain, limits)) return null;
   const fixed = new Set([...wayList(domain.reserve), ...wayBits(domain.foreignMask)]);
   const items = domain.partitions.map(({ span }) => span);
   const floor = domain.pool === null ? 0 : poolFloor(domain, limits);

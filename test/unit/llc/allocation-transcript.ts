@@ -1,5 +1,11 @@
 /** Runs transcripts of the way allocator. Each block has commands, `----`, and the resulting steps and layout. */
-import { giveBack, largestLoan, lend, openWays, promote } from '../../../node/llc/allocation/allocator.ts';
+import {
+  allocate,
+  largestAllocation,
+  openWays,
+  promote,
+  release,
+} from '../../../node/llc/allocation/allocator.ts';
 import { openDomain } from '../../../node/llc/allocation/domain.ts';
 import { rebase } from '../../../node/llc/allocation/rebase.ts';
 import { type Span, spanMask } from '../../../node/llc/allocation/spans.ts';
@@ -52,12 +58,12 @@ function run(state: WayState, command: string): { state: WayState; lines: string
   if (verb === 'lend') {
     const [id = '', ways = ''] = names;
     const sensitive = !names.includes('insensitive');
-    const answer = lend(state, { id, ways: Number(ways), domain: number('domain', 0), sensitive });
+    const answer = allocate(state, { id, ways: Number(ways), domain: number('domain', 0), sensitive });
     if (!answer.ok) return { state, lines: [`refused ${answer.error.code}: ${answer.error.message}`] };
     return { state: answer.value.state, lines: answer.value.steps.map(describe) };
   }
   if (verb === 'give') {
-    const plan = giveBack(state, names[0] ?? '');
+    const plan = release(state, names[0] ?? '');
     const lines = plan.steps.map(describe);
     let next = plan.state;
     for (let up = promote(next); up !== null; up = promote(next)) {
@@ -94,7 +100,7 @@ function draw(state: WayState): string[] {
     const pool = members.length > 0 ? `  pool: ${members.join(' ')}` : '';
     const io = drawIo(domain.ways, domain.ioMask);
     return [
-      `${domain.id} ${drawWays(domain, (id) => id[0] ?? '?')}  largest loan ${largestLoan(state, domain.id)}${pool}`,
+      `${domain.id} ${drawWays(domain, (id) => id[0] ?? '?')}  largest loan ${largestAllocation(state, domain.id)}${pool}`,
       ...(io.trim() === '' ? [] : [`${' '.repeat(`${domain.id} `.length)}${io}`.trimEnd()]),
     ];
   });

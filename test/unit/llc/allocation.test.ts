@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import {
-  giveBack,
-  largestLoan,
-  lend,
+  allocate,
+  largestAllocation,
   openWays,
   partitionsLeft,
   promote,
+  release,
 } from '../../../node/llc/allocation/allocator.ts';
-import { freeMask, openDomain, unpromisedWays } from '../../../node/llc/allocation/domain.ts';
+import { freeMask, openDomain, unreservedWays } from '../../../node/llc/allocation/domain.ts';
 import { pack } from '../../../node/llc/allocation/layout.ts';
 import { rebase } from '../../../node/llc/allocation/rebase.ts';
 import { spansOf } from '../../../node/llc/allocation/spans.ts';
@@ -128,7 +128,7 @@ function play(
   for (const [index, action] of actions.entries()) {
     if (action.kind === 'lend') {
       const id = `r${index}`;
-      const answer = lend(state, { id, ...action });
+      const answer = allocate(state, { id, ...action });
       if (answer.ok) wanted.set(id, action);
       onLend(state, action, answer.ok ? answer.value.state : null);
       if (answer.ok) step(answer.value.state, answer.value.steps);
@@ -136,7 +136,7 @@ function play(
       const id = [...wanted.keys()][action.which % Math.max(1, wanted.size)];
       if (id === undefined) continue;
       wanted.delete(id);
-      const plan = giveBack(state, id);
+      const plan = release(state, id);
       step(plan.state, plan.steps);
       for (let up = promote(state); up !== null; up = promote(state)) step(up.state, up.steps);
     } else {
@@ -227,11 +227,11 @@ describe('way allocation', () => {
         const state = play({ ...shape, closids: 40 }, actions);
         const domain = state.domains[0];
         if (domain === undefined) return;
-        const most = largestLoan(state, 0);
-        const ask = (ways: number) => lend(state, { id: 'new', domain: 0, ways, sensitive: true }).ok;
+        const most = largestAllocation(state, 0);
+        const ask = (ways: number) => allocate(state, { id: 'new', domain: 0, ways, sensitive: true }).ok;
         if (most > 0) assert.ok(ask(most));
         assert.ok(!ask(Math.max(most + 1, domain.minBits)));
-        assert.ok(most <= Math.max(0, unpromisedWays(domain, state.limits)));
+        assert.ok(most <= Math.max(0, unreservedWays(domain, state.limits)));
       }),
       { numRuns: cases(200) },
     );
@@ -259,20 +259,20 @@ describe('way allocation', () => {
       }),
     ]);
     for (let index = 0; index < 18; index++) {
-      const answer = lend(state, { id: `r${index}`, domain: 0, ways: 1, sensitive: true });
+      const answer = allocate(state, { id: `r${index}`, domain: 0, ways: 1, sensitive: true });
       if (answer.ok) state = answer.value.state;
     }
-    for (const id of ['r1', 'r5', 'r9']) state = giveBack(state, id).state;
-    assert.ok(!lend(state, { id: 'late', domain: 0, ways: 4, sensitive: true }).ok);
-    assert.ok(lend(state, { id: 'fits', domain: 0, ways: 3, sensitive: true }).ok);
+    for (const id of ['r1', 'r5', 'r9']) state = release(state, id).state;
+    assert.ok(!allocate(state, { id: 'late', domain: 0, ways: 4, sensitive: true }).ok);
+    assert.ok(allocate(state, { id: 'fits', domain: 0, ways: 3, sensitive: true }).ok);
   });
 
   test('refuses invalid requests', () => {
     const state = openWays(3, [
       openDomain({ id: 0, ways: 8, minBits: 1, ioMask: 0, foreignMask: 0, rootMask: 0xff, reserveWays: 1 }),
     ]);
-    const code = (request: Partial<Parameters<typeof lend>[1]>) => {
-      const answer = lend(state, { id: 'a', domain: 0, ways: 1, sensitive: true, ...request });
+    const code = (request: Partial<Parameters<typeof allocate>[1]>) => {
+      const answer = allocate(state, { id: 'a', domain: 0, ways: 1, sensitive: true, ...request });
       return answer.ok ? null : answer.error.code;
     };
     assert.equal(code({ domain: 3 }), 'UNKNOWN_DOMAIN');

@@ -1,6 +1,6 @@
 /** A domain's ways as one line of letters, the highest way first as in the kernel's `bit_usage`. */
 
-import { lendableMask } from '../../../node/llc/allocation/domain.ts';
+import { allocatableMask } from '../../../node/llc/allocation/domain.ts';
 import { spanMask } from '../../../node/llc/allocation/spans.ts';
 import type { DomainState } from '../../../node/llc/allocation/types.ts';
 import { fullMask, unite, without } from '../../../node/llc/masks.ts';
@@ -24,7 +24,7 @@ function drawLayers(ways: number, layers: readonly Layer[]): string {
  */
 export function drawWays(domain: DomainState, label: (id: string) => string): string {
   const reserve = spanMask(domain.reserve);
-  const foreign = without(fullMask(domain.ways), unite(lendableMask(domain), reserve));
+  const foreign = without(fullMask(domain.ways), unite(allocatableMask(domain), reserve));
   return drawLayers(domain.ways, [
     { mask: foreign, letter: '#' },
     { mask: reserve, letter: 'R' },

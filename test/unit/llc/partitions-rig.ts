@@ -4,8 +4,13 @@ import type { Logger } from '../../../node/lib/ports.ts';
 import { EmulatedResctrl, type EmulatorDependencies } from '../../../node/llc/emulator/emulator.ts';
 import type { EmulatedMachine } from '../../../node/llc/emulator/machine.ts';
 import { PartitionManager, type PartitionManagerOptions } from '../../../node/llc/partitions/manager.ts';
-import type { RootNote } from '../../../node/llc/partitions/root-group.ts';
-import type { Lease, PartitionRequest, Partitions, Standing } from '../../../node/llc/partitions/types.ts';
+import type { RootMaskStore } from '../../../node/llc/partitions/root-group.ts';
+import type {
+  EnforcementStatus,
+  Lease,
+  PartitionRequest,
+  Partitions,
+} from '../../../node/llc/partitions/types.ts';
 import type { ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import { parseSchemata } from '../../../node/llc/resctrl/schemata.ts';
 import type { Topology } from '../../../node/llc/types.ts';
@@ -30,7 +35,7 @@ const MACHINE: EmulatedMachine = {
 };
 
 /** A note that is stored only in memory. */
-function memoryNote(): RootNote {
+function memoryNote(): RootMaskStore {
   let kept: string | null = null;
   return {
     load: async () => kept,
@@ -44,7 +49,7 @@ export class Rig implements AsyncDisposable {
   readonly clock = new FakeClock();
   readonly processes = new SimulatedProcesses();
   readonly fs: EmulatedResctrl;
-  readonly note: RootNote = memoryNote();
+  readonly note: RootMaskStore = memoryNote();
   readonly log: { level: string; message: string; fields: object }[] = [];
   /** The number of `onChange` calls. */
   changes = 0;
@@ -188,7 +193,7 @@ export const freeWaysOf = (partitions: Pick<Partitions, 'view'>, domain: number)
   partitions.view().domains.find(({ id }) => id === domain)?.freeWays ?? 0;
 
 /** A lease's enforcement status after the next maintenance round. */
-export async function lookAgain(manager: PartitionManager, lease: Lease): Promise<Standing> {
+export async function lookAgain(manager: PartitionManager, lease: Lease): Promise<EnforcementStatus> {
   await manager.maintain();
   return { enforcement: lease.enforcement, reason: lease.reason };
 }

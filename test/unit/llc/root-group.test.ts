@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { fileNote } from '../../../node/llc/partitions/root-group.ts';
+import { fileMaskStore } from '../../../node/llc/partitions/root-group.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 const theirs = async (rig: Rig): Promise<void> => {
@@ -84,7 +84,7 @@ describe('the root group', () => {
   test('is restored only from a note written during the current boot', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-note-'));
     const path = join(directory, 'root-masks');
-    const note = fileNote(path);
+    const note = fileMaskStore(path);
     assert.equal(await note.load(), null);
     await note.save('L3:0=fff\nL3:0=c00\n');
     assert.equal(await note.load(), 'L3:0=fff\nL3:0=c00\n');

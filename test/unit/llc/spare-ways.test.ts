@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { lend, openWays } from '../../../node/llc/allocation/allocator.ts';
+import { allocate, openWays } from '../../../node/llc/allocation/allocator.ts';
 import { openDomain } from '../../../node/llc/allocation/domain.ts';
-import { maySpare, spareSpans } from '../../../node/llc/allocation/spare.ts';
+import { mayKeepSpare, spareSpans } from '../../../node/llc/allocation/spare.ts';
 import type { DomainState } from '../../../node/llc/allocation/types.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
@@ -19,7 +19,7 @@ function domainWith(...partitions: readonly number[]): DomainState {
   const shape = { id: 0, ways: 12, minBits: 1, ioMask: 0, foreignMask: 0, rootMask: 0xfff, reserveWays: 2 };
   let state = openWays(15, [openDomain(shape)]);
   for (const [index, ways] of partitions.entries()) {
-    const lent = lend(state, { id: `r${index}`, domain: 0, ways, sensitive: true });
+    const lent = allocate(state, { id: `r${index}`, domain: 0, ways, sensitive: true });
     assert.ok(lent.ok);
     state = lent.value.state;
   }
@@ -62,10 +62,10 @@ test('spare ways are withdrawn if an intermediate step touches them, even if the
     from: null,
     to: { start, count: 2 },
   });
-  assert.ok(maySpare('r0', wide, domain, []));
-  assert.ok(maySpare('r0', wide, domain, [move('r1', 6), { ...move('r1', 4), domain: 8 }]));
-  assert.ok(!maySpare('r0', wide, domain, [move('r1', 4), move('r1', 6)]), 'another passes by');
-  assert.ok(!maySpare('r0', wide, domain, [move('r0', 0)]), 'its own mask is written anew');
+  assert.ok(mayKeepSpare('r0', wide, domain, []));
+  assert.ok(mayKeepSpare('r0', wide, domain, [move('r1', 6), { ...move('r1', 4), domain: 8 }]));
+  assert.ok(!mayKeepSpare('r0', wide, domain, [move('r1', 4), move('r1', 6)]), 'another passes by');
+  assert.ok(!mayKeepSpare('r0', wide, domain, [move('r0', 0)]), 'its own mask is written anew');
 });
 
 describe('a partition', () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { giveBack, lend, openWays } from '../../../node/llc/allocation/allocator.ts';
-import { openDomain, unpromisedWays } from '../../../node/llc/allocation/domain.ts';
+import { allocate, openWays, release } from '../../../node/llc/allocation/allocator.ts';
+import { openDomain, unreservedWays } from '../../../node/llc/allocation/domain.ts';
 import type { WayRequest, WayState } from '../../../node/llc/allocation/types.ts';
 import { hasYielded } from '../../../node/llc/allocation/yielding.ts';
 import type { Lease, PartitionRequest } from '../../../node/llc/partitions/types.ts';
@@ -49,7 +49,7 @@ describe('a best-effort run', () => {
         for (const [index, { ways, yields: does, gives }] of steps.entries()) {
           const [oldest] = asked.keys();
           if (gives && oldest !== undefined) {
-            const plan = giveBack(state, oldest);
+            const plan = release(state, oldest);
             asked.delete(oldest);
             checkSteps(state, plan.state, plan.steps);
             ({ state } = plan);
@@ -61,7 +61,7 @@ describe('a best-effort run', () => {
           );
           const least = does ? minBits : Math.max(ways, minBits);
           const fits = kept.reduce((sum, each) => sum + each, least) <= WAYS - RESERVED;
-          const lent = lend(state, request);
+          const lent = allocate(state, request);
           assert.equal(lent.ok, fits, 'it is refused only for what others keep');
           if (!lent.ok) continue;
           checkSteps(state, lent.value.state, lent.value.steps);
@@ -87,11 +87,11 @@ describe('a best-effort run', () => {
         let state = opened();
         for (const [index, { ways, yields: does }] of steps.entries()) {
           const [domain] = state.domains;
-          if (domain === undefined || unpromisedWays(domain, state.limits) < ways) return;
+          if (domain === undefined || unreservedWays(domain, state.limits) < ways) return;
           const request = { id: `r${index}`, domain: 0, ways, sensitive: true };
-          const lent = lend(state, does ? { ...request, wanted: ways } : request);
+          const lent = allocate(state, does ? { ...request, wanted: ways } : request);
           assert.ok(lent.ok);
-          const plain = lend(state, request);
+          const plain = allocate(state, request);
           assert.ok(plain.ok);
           assert.deepEqual(lent.value.steps, plain.value.steps);
           ({ state } = lent.value);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Candidate, Discovery, type Resolver } from '../../../node/membership/discovery.ts';
-import { Joining } from '../../../node/membership/joining.ts';
-import { Seeker } from '../../../node/membership/seeker.ts';
+import { JoinLoop } from '../../../node/membership/join-loop.ts';
+import { PeerRediscovery } from '../../../node/membership/peer-rediscovery.ts';
 import type { JoinFailure } from '../../../node/mesh/types.ts';
 import { checkJoin } from '../../../node/net/join-targets.ts';
 import { systemRandom } from '../../../node/os/adapters.ts';
@@ -59,7 +59,7 @@ describe('discovery', () => {
 async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code']][]) {
   const clock = new FakeClock();
   const asked: string[] = [];
-  const door = new Joining({
+  const door = new JoinLoop({
     mesh: {
       join: async (target) => {
         asked.push(target);
@@ -68,7 +68,12 @@ async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code'
     },
     self: () => ({ id: 'self', name: 'self', addresses: [], apiToken: null }),
     candidates: async () =>
-      answers.map(([more], index) => ({ target: String(index), isFound: true, isStranger: false, ...more })),
+      answers.map(([more], index) => ({
+        target: String(index),
+        isDiscovered: true,
+        mayBeForeign: false,
+        ...more,
+      })),
     isNeeded: () => true,
     onAdmitted: async () => {},
     clock,
@@ -82,7 +87,7 @@ async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code'
 
 describe('joining through discovered candidates', () => {
   test('all candidates are tried, even after this node itself or another cluster on the LAN', async () => {
-    const stranger = { isStranger: true };
+    const stranger = { mayBeForeign: true };
     const { asked, goesOn } = await joining([
       [{}, 'SELF'],
       [stranger, 'WRONG_TOKEN'],
@@ -93,7 +98,7 @@ describe('joining through discovered candidates', () => {
 
   test('startup fails if the cluster itself rejects the token', async () => {
     assert.equal((await joining([[{}, 'WRONG_TOKEN']])).goesOn, false);
-    assert.equal((await joining([[{ isStranger: true }, 'EXPIRED']])).goesOn, false);
+    assert.equal((await joining([[{ mayBeForeign: true }, 'EXPIRED']])).goesOn, false);
   });
 });
 
@@ -101,7 +106,7 @@ test('a member without a master searches for lost members until it has a master'
   const clock = new FakeClock();
   const reached: string[] = [];
   let leader: string | null = 'a';
-  const seeker = new Seeker({
+  const rediscovery = new PeerRediscovery({
     mesh: {
       peers: () => [{ id: 'a', connected: true } as never, { id: 'b', connected: false } as never],
       reach: async (target) => {
@@ -112,12 +117,13 @@ test('a member without a master searches for lost members until it has a master'
     },
     consensus: { status: () => ({ leader }) },
     discovery: {
-      find: async () => ['1', '2', '3'].map((target) => ({ target, isFound: true, isStranger: false })),
+      find: async () =>
+        ['1', '2', '3'].map((target) => ({ target, isDiscovered: true, mayBeForeign: false })),
     },
     clock,
     logger: silentLogger,
   });
-  seeker.start();
+  rediscovery.start();
   const pass = async () => {
     clock.advance(5_000);
     await settled();
@@ -127,7 +133,7 @@ test('a member without a master searches for lost members until it has a master'
   leader = null;
   await pass();
   assert.deepEqual(reached, ['1', '2']);
-  seeker.stop();
+  rediscovery.stop();
   leader = null;
   await pass();
   assert.equal(reached.length, 2);

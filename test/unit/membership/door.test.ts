@@ -3,8 +3,8 @@ import { access, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { Door } from '../../../node/membership/door.ts';
-import { HeldToken } from '../../../node/membership/held-token.ts';
+import { JoinAuthenticator } from '../../../node/membership/join-authenticator.ts';
+import { JoinTokenWatch } from '../../../node/membership/join-token-watch.ts';
 import { joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import { joinTokenOf, memberOf, peerId } from '../../builders/nouns.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -19,7 +19,7 @@ const ID = tokenId(TOKEN);
 function setUp({ own = null, ready = true }: { own?: string | null; ready?: boolean } = {}) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const door = new Door({ token: own }, { stateStore, caughtUp: () => ready, clock });
+  const door = new JoinAuthenticator({ token: own }, { stateStore, caughtUp: () => ready, clock });
   apply({ type: 'member-put', member: memberOf(MEMBER) });
   const put = (
     token: string,
@@ -98,10 +98,10 @@ test("a revoked token is deleted from the data directory, and one in the operato
     const [ownFile, givenFile] = [join(folder, 'join-token'), join(folder, 'given')];
     for (const file of [ownFile, givenFile]) await writeFile(file, `${TOKEN}\n`, { mode: 0o600 });
     const { stateStore, put, apply, clock } = setUp();
-    const held = new HeldToken({ ownFile, givenFile }, { stateStore, clock, logger });
+    const held = new JoinTokenWatch({ ownFile, givenFile }, { stateStore, clock, logger });
     held.start();
     put(TOKEN, { expiresAtMs: 3 });
-    await held.look();
+    await held.check();
     assert.equal(held.trouble, null, 'an expired one harms nobody');
     await access(ownFile);
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plain } from '../../../node/membership/discovery.ts';
-import { Joining } from '../../../node/membership/joining.ts';
+import { configuredCandidate } from '../../../node/membership/discovery.ts';
+import { JoinLoop } from '../../../node/membership/join-loop.ts';
 import { systemRandom } from '../../../node/os/adapters.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
@@ -10,7 +10,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 test('an admitted node that cannot store its cluster identity joins again', async () => {
   const clock = new FakeClock();
   let admissions = 0;
-  const joining = new Joining({
+  const joining = new JoinLoop({
     mesh: {
       join: async () =>
         succeed({
@@ -20,7 +20,7 @@ test('an admitted node that cannot store its cluster identity joins again', asyn
         }),
     },
     self: () => ({ id: 'self', name: 'self', addresses: [], apiToken: null, mayVote: true }),
-    candidates: async () => [plain('a:1')],
+    candidates: async () => [configuredCandidate('a:1')],
     isNeeded: () => admissions < 2,
     onAdmitted: async () => {
       admissions += 1;
@@ -31,7 +31,7 @@ test('an admitted node that cannot store its cluster identity joins again', asyn
     random: systemRandom,
     logger: silentLogger,
   });
-  joining.later(0);
+  joining.schedule(0);
   for (let seconds = 0; seconds < 10; seconds++) {
     clock.advance(1_000);
     await settled();

@@ -7,7 +7,7 @@ import {
   loadIdentity,
   saveIdentity,
 } from '../../../node/membership/cluster-identity.ts';
-import { plain } from '../../../node/membership/discovery.ts';
+import { configuredCandidate } from '../../../node/membership/discovery.ts';
 import { Membership, type MembershipDependencies } from '../../../node/membership/membership.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -112,7 +112,7 @@ function setUp(options: { readonly join?: readonly string[]; readonly world?: Pa
           return succeed({ type: 'ok' });
         },
       },
-      discovery: { find: async () => (options.join ?? []).map(plain) },
+      discovery: { find: async () => (options.join ?? []).map(configuredCandidate) },
       consensus: {
         status,
         onChange: (listener) => {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { placesOf, whyCutOff } from '../../../node/membership/reach.ts';
+import { explainUnreachable, locationsOf } from '../../../node/membership/reachability.ts';
 
 const here = () => new Set(['this-machine', '10.0.0.1', 'fd00::1']);
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/8301'];
 const whyAlone = async (told: readonly string[], ...targets: string[]) =>
-  whyCutOff(told, await placesOf(targets), here);
+  explainUnreachable(told, await locationsOf(targets), here);
 
 describe('whether others can reach a node', () => {
   test('a node that advertises only loopback and joins a remote host gets a warning with the flags to use', async () => {

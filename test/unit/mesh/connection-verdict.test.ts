@@ -1,15 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Look, NO_COMPLAINTS, review } from '../../../node/mesh/connection-watch.ts';
+import {
+  type CheckResult,
+  evaluateConnection,
+  NO_FAILED_CHECKS,
+} from '../../../node/mesh/connection-watch.ts';
 
-const FINE: Look = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
+const FINE: CheckResult = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
 
 /** The verdict after each of a series of checks. */
-function verdicts(...looks: Partial<Look>[]) {
-  let complaints = NO_COMPLAINTS;
+function verdicts(...looks: Partial<CheckResult>[]) {
+  let complaints = NO_FAILED_CHECKS;
   return looks.map((look) => {
-    const reviewed = review(complaints, { ...FINE, ...look });
-    complaints = reviewed.complaints;
+    const reviewed = evaluateConnection(complaints, { ...FINE, ...look });
+    complaints = reviewed.failedChecks;
     return reviewed.verdict;
   });
 }

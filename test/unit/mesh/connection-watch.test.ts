@@ -51,7 +51,7 @@ async function watching(self = '') {
     },
     proved: () => {},
   } as unknown as RaftLinks;
-  const registrar = { revive: () => (revived += 1) } as unknown as MemberRegistrar;
+  const registrar = { reopenStream: () => (revived += 1) } as unknown as MemberRegistrar;
   const watch = new ConnectionWatch({
     clock,
     logger: silentLogger,
@@ -69,7 +69,7 @@ async function watching(self = '') {
   const looks = (count: number, hearing: boolean) => {
     for (let look = 0; look < count; look += 1) {
       clock.advance(WATCH_PERIOD_MS - 1);
-      if (hearing) table.heard(id);
+      if (hearing) table.recordActivity(id);
       clock.advance(1);
     }
   };
@@ -116,7 +116,7 @@ test('a lost gossip stream is reopened, and the connection is aborted if that fa
 test('a responsive peer whose gossip stopped is reconnected', async () => {
   const { id, open, looks, watch } = await watching();
   const connection = open('outbound');
-  watch.gossiped(id);
+  watch.recordGossip(id);
   looks(11, true);
   assert.equal(connection.fate, 'open');
   looks(1, true);
@@ -126,7 +126,7 @@ test('a responsive peer whose gossip stopped is reconnected', async () => {
 test('gossip relayed while a peer was disconnected does not count against its new connection', async () => {
   const { id, open, looks, watch, clock } = await watching();
   watch.forget(id);
-  watch.gossiped(id);
+  watch.recordGossip(id);
   clock.advance(600_000);
   const connection = open('outbound');
   looks(1, true);

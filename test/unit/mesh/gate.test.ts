@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { MultiaddrConnection, PeerId } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
-import { Allowance } from '../../../node/mesh/allowance.ts';
-import { FairRoom } from '../../../node/mesh/fair-room.ts';
+import { ConnectionLimiter } from '../../../node/mesh/connection-limiter.ts';
 import { Gate } from '../../../node/mesh/gate.ts';
-import { MAX_HANDSHAKES, MAX_STRANGERS } from '../../../node/mesh/libp2p-settings.ts';
+import { MAX_HANDSHAKES, MAX_UNAUTHENTICATED } from '../../../node/mesh/libp2p-settings.ts';
 import { sourceOf } from '../../../node/mesh/source.ts';
+import { TokenBucket } from '../../../node/mesh/token-bucket.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 describe('FairRoom', () => {
   test('evicts the oldest occupant of the source that has the most', () => {
-    const room = new FairRoom<string>(4);
+    const room = new ConnectionLimiter<string>(4);
     for (const name of ['b1', 'a1', 'a2', 'a3']) assert.equal(room.enter(name.slice(0, 1), name), null);
     assert.equal(room.enter('c', 'c1'), 'a1');
     assert.equal(room.enter('a', 'a4'), 'a2', 'who takes many places takes them from itself');
@@ -19,14 +19,14 @@ describe('FairRoom', () => {
   });
 
   test('admits a newcomer when every source has one slot', () => {
-    const room = new FairRoom<string>(2);
+    const room = new ConnectionLimiter<string>(2);
     room.enter('a', 'a1');
     room.enter('b', 'b1');
     assert.equal(room.enter('c', 'c1'), 'a1');
   });
 
   test('frees a slot on leave, and ignores a repeated leave or enter', () => {
-    const room = new FairRoom<string>(1);
+    const room = new ConnectionLimiter<string>(1);
     room.enter('a', 'a1');
     room.leave('a', 'a1');
     room.leave('a', 'a1');
@@ -38,7 +38,7 @@ describe('FairRoom', () => {
 
 test('each key has its own token bucket, which empties and refills over time', () => {
   const clock = new FakeClock();
-  const allowance = new Allowance({ burst: 3, perSecond: 2 }, { clock });
+  const allowance = new TokenBucket({ burst: 3, perSecond: 2 }, { clock });
   const taken = (key: string, times: number) =>
     Array.from({ length: times }, () => allowance.take(key)).filter(Boolean).length;
   assert.equal(taken('a', 10), 3);
@@ -137,11 +137,11 @@ describe('the gate', () => {
   test('limits unauthenticated peers by connection count, not by peer id', () => {
     const { clock, come } = setUp();
     const arrivals: (Arrival | null)[] = [];
-    for (let count = 0; count < 2 * MAX_STRANGERS; count += 1) {
+    for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
       arrivals.push(come('192.0.2.1', count % 2 === 0 ? 'one' : `other ${count}`));
       clock.advance(20);
     }
-    assert.equal(arrivals.filter((arrival) => arrival?.aborted === false).length, MAX_STRANGERS);
+    assert.equal(arrivals.filter((arrival) => arrival?.aborted === false).length, MAX_UNAUTHENTICATED);
     const joiner = come('192.0.2.2', 'joiner');
     for (let count = 0; count < 200; count += 1) {
       come('192.0.2.1', `more ${count}`);
@@ -167,7 +167,7 @@ describe('the gate', () => {
       if (flood?.aborted === false) flood.send(100_000);
     }
     assert.deepEqual([flood?.aborted, joiner?.aborted], [true, false]);
-    gate.welcome('joiner');
+    gate.liftLimits('joiner');
     for (const welcome of [joiner, member]) welcome?.send(100_000_000);
     assert.deepEqual([joiner?.aborted, member?.aborted], [false, false]);
   });
@@ -175,8 +175,8 @@ describe('the gate', () => {
   test('frees the slot of a peer once it is authenticated', () => {
     const { gate, clock, come } = setUp();
     const first = come('192.0.2.1', 'joiner');
-    gate.welcome('joiner');
-    for (let count = 0; count < 2 * MAX_STRANGERS; count += 1) {
+    gate.liftLimits('joiner');
+    for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
       come('192.0.2.1', `other ${count}`);
       clock.advance(20);
     }

@@ -24,8 +24,8 @@ test('an author that sends 10,000 notices per second is throttled without affect
   const { clock, guard } = setUp();
   let heard = 0;
   for (let second = 0; second < 10; second += 1) {
-    heard += times(10_000, () => guard.mayHear('liar', 500));
-    assert.ok(guard.mayHear('honest', 500));
+    heard += times(10_000, () => guard.mayAccept('liar', 500));
+    assert.ok(guard.mayAccept('honest', 500));
     clock.advance(1000);
   }
   assert.ok(heard > 100 && heard < 1000, `${heard} of 100,000`);
@@ -34,13 +34,13 @@ test('an author that sends 10,000 notices per second is throttled without affect
 test('a notice of the maximum size is accepted only every few seconds', () => {
   const { clock, guard } = setUp();
   assert.equal(
-    times(10, () => guard.mayHear('a', MAX_MESSAGE_BYTES)),
+    times(10, () => guard.mayAccept('a', MAX_MESSAGE_BYTES)),
     1,
   );
   clock.advance(1000);
-  assert.equal(guard.mayHear('a', MAX_MESSAGE_BYTES), false);
+  assert.equal(guard.mayAccept('a', MAX_MESSAGE_BYTES), false);
   clock.advance(10_000);
-  assert.equal(guard.mayHear('a', MAX_MESSAGE_BYTES), true);
+  assert.equal(guard.mayAccept('a', MAX_MESSAGE_BYTES), true);
 });
 
 test('receivers accept every message that the send limit allows', () => {
@@ -48,9 +48,9 @@ test('receivers accept every message that the send limit allows', () => {
   for (const bytes of [300, 3_000, 120_000]) {
     const said = { count: 0, heard: 0 };
     for (let round = 0; round < 2000; round += 1) {
-      if (guard.maySay(bytes)) {
+      if (guard.mayPublish(bytes)) {
         said.count += 1;
-        if (guard.mayHear(`self ${bytes}`, bytes)) said.heard += 1;
+        if (guard.mayAccept(`self ${bytes}`, bytes)) said.heard += 1;
       }
       clock.advance(50);
     }
@@ -63,7 +63,7 @@ test('a neighbour that relays the full budget of every author is never muted', (
   const { clock, guard, mutes } = setUp(4);
   for (let second = 0; second < 120; second += 1) {
     for (let message = 0; message < 4 * 32; message += 1) {
-      guard.brought('relay', 500);
+      guard.chargeRelay('relay', 500);
       guard.received('relay', 700);
     }
     clock.advance(1000);
@@ -75,11 +75,11 @@ test('a flooding neighbour is muted for a minute and logged once', () => {
   const { clock, guard, mutes, lines } = setUp();
   let brought = 0;
   while (!guard.isMuted('flood')) {
-    guard.brought('flood', 200);
+    guard.chargeRelay('flood', 200);
     brought += 1;
   }
   assert.ok(brought < 5_000, `${brought} messages`);
-  for (let message = 0; message < 10_000; message += 1) guard.brought('flood', 200);
+  for (let message = 0; message < 10_000; message += 1) guard.chargeRelay('flood', 200);
   assert.deepEqual([mutes, lines.length], [[['flood', true]], 1]);
   clock.advance(60_000);
   assert.deepEqual(mutes.at(-1), ['flood', false]);

@@ -35,7 +35,7 @@ function setUp() {
   });
   const plane = new GossipPlane({
     ...{ gossip: gossip as unknown as GossipSub, logger: silentLogger, table, guard },
-    watch: { gossiped: () => {} },
+    watch: { recordGossip: () => {} },
     handlers: { onCapacity: (notice) => statusCache.hear(notice), onDigest: () => true },
   });
   plane.setCluster('cluster');

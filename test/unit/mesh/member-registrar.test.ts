@@ -22,7 +22,7 @@ async function setUp() {
     },
     unregister: () => {},
   } as unknown as MemberRegistrarDependencies['registrar'];
-  const gate = new MemberRegistrar({ registrar, isHeard: (id) => members.has(id), onBytes: () => {} });
+  const gate = new MemberRegistrar({ registrar, acceptsGossip: (id) => members.has(id), onBytes: () => {} });
   const reached: string[] = [];
   await gate.handle(PROTOCOL, () => {
     reached.push('stream');
@@ -103,7 +103,7 @@ test('an expelled peer no longer reaches gossipsub', async () => {
   const fixture = await setUp();
   become(fixture);
   fixture.members.clear();
-  fixture.gate.expel(fixture.peer);
+  fixture.gate.disconnect(fixture.peer);
   fixture.reached.length = 0;
   await fixture.identified();
   await fixture.arrive();

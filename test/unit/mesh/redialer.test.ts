@@ -29,7 +29,7 @@ function chasing(random: number) {
 
 test('the first dial is immediate, and later ones back off but never stop', async () => {
   const { dials, redialer, advance } = chasing(0.999);
-  redialer.chaseNow('a');
+  redialer.redialNow('a');
   await advance(3_600_000, 250);
   assert.equal(dials[0], 0);
   const gaps = dials.slice(1).map((at, index) => at - (dials[index] ?? 0));
@@ -40,18 +40,18 @@ test('the first dial is immediate, and later ones back off but never stop', asyn
 
 test('an address change triggers an immediate dial', async () => {
   const { dials, redialer, advance } = chasing(0.999);
-  redialer.chaseNow('a');
+  redialer.redialNow('a');
   await advance(60_000);
   const before = dials.length;
-  redialer.chaseNow('a');
+  redialer.redialNow('a');
   await advance(50);
   assert.equal(dials.length, before + 1);
 });
 
 test('a connected or removed peer is not dialled again', async () => {
   const { dials, redialer, advance, clock } = chasing(0.5);
-  redialer.chaseNow('a');
-  redialer.chaseNow('b');
+  redialer.redialNow('a');
+  redialer.redialNow('b');
   await advance(50);
   redialer.reached('a');
   redialer.forget('b');
@@ -79,7 +79,7 @@ test('a connection that is closed again at once does not reset the back-off', as
 
 test('stop leaves no timer behind', () => {
   const { clock, redialer } = chasing(0.5);
-  redialer.chaseNow('a');
+  redialer.redialNow('a');
   redialer.lost('b');
   redialer.stop();
   assert.deepEqual(clock.pending(), []);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Connection, Libp2p, StreamHandler } from '@libp2p/interface';
-import { Serving, type ServingDependencies } from '../../../node/mesh/serving.ts';
+import { ProtocolServer, type ProtocolServerDependencies } from '../../../node/mesh/protocol-server.ts';
 import { CONTROL_PROTOCOL } from '../../../protocols/control/index.ts';
 import { FrameKind, LINK_PROTOCOL } from '../../../protocols/link/index.ts';
 import { ControlRequest } from '../../../protocols/schema/messages.ts';
@@ -14,7 +14,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 
 /** A node that serves one peer. The test opens that peer's streams. */
 async function serve() {
-  const peer = { isMember: true, isShut: false };
+  const peer = { isMember: true, isBlocked: false };
   const frames: number[] = [];
   const asked: ControlRequest[] = [];
   const handlers = new Map<string, StreamHandler>();
@@ -24,8 +24,8 @@ async function serve() {
   const dependencies = {
     clock: new FakeClock(),
     logger: silentLogger,
-    table: { isMember: () => peer.isMember, heard: () => {} },
-    twins: { admits: async () => true, isShut: () => peer.isShut },
+    table: { isMember: () => peer.isMember, recordActivity: () => {} },
+    duplicates: { admits: async () => true, isBlocked: () => peer.isBlocked },
     handlers: {
       onRaftFrame: (_from: string, payload: Uint8Array) => frames.push(payload[0] ?? -1),
       onControl: async (_from: string, request: ControlRequest) => {
@@ -34,7 +34,7 @@ async function serve() {
       },
     },
   };
-  await new Serving({ self: 'self' }, dependencies as unknown as ServingDependencies).register(
+  await new ProtocolServer({ self: 'self' }, dependencies as unknown as ProtocolServerDependencies).register(
     host as unknown as Libp2p,
   );
   const connection = { remotePeer: 'peer' } as unknown as Connection;
@@ -59,9 +59,9 @@ test('Raft frames from a removed or duplicate peer are ignored on a link that is
   await say(1);
   peer.isMember = false;
   await say(2);
-  Object.assign(peer, { isMember: true, isShut: true });
+  Object.assign(peer, { isMember: true, isBlocked: true });
   await say(3);
-  peer.isShut = false;
+  peer.isBlocked = false;
   await say(4);
   assert.deepEqual(frames, [1, 4]);
 });
@@ -77,7 +77,7 @@ test('the memory for incomplete requests is bounded across all streams of a memb
 });
 
 test('RPCs from a removed or duplicate peer are rejected on a stream that is still open', async () => {
-  for (const change of [{ isMember: false }, { isShut: true }]) {
+  for (const change of [{ isMember: false }, { isBlocked: true }]) {
     const { peer, asked, open } = await serve();
     const stream = await open(CONTROL_PROTOCOL);
     const ask = async () => {

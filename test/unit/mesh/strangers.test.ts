@@ -7,10 +7,10 @@ import { multiaddr } from '@multiformats/multiaddr';
 import type { Clock } from '../../../node/lib/ports.ts';
 import {
   createDialler,
-  MAX_STRANGERS,
-  STRANGER_LIMIT_MS,
-  STRANGER_STREAMS,
+  MAX_UNAUTHENTICATED,
   STREAM_LIMITS,
+  UNAUTHENTICATED_STREAMS,
+  UNAUTHENTICATED_TIMEOUT_MS,
 } from '../../../node/mesh/libp2p-settings.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { BLOB_PROTOCOL } from '../../../protocols/blob/index.ts';
@@ -83,7 +83,7 @@ test('a non-member that does not join is disconnected after ten seconds', async 
   const clock: Clock = {
     ...systemClock,
     after(delayMs, task) {
-      if (delayMs !== STRANGER_LIMIT_MS) return systemClock.after(delayMs, task);
+      if (delayMs !== UNAUTHENTICATED_TIMEOUT_MS) return systemClock.after(delayMs, task);
       limits.push(task);
       return () => {};
     },
@@ -102,7 +102,8 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
   // Disable the timeout, so that only eviction can close a connection.
   const clock: Clock = {
     ...systemClock,
-    after: (delayMs, task) => (delayMs === STRANGER_LIMIT_MS ? () => {} : systemClock.after(delayMs, task)),
+    after: (delayMs, task) =>
+      delayMs === UNAUTHENTICATED_TIMEOUT_MS ? () => {} : systemClock.after(delayMs, task),
   };
   await using fleet = await Fleet.of(2, { clock });
   await using stranger = await Stranger.arrive();
@@ -110,7 +111,7 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
   const first = await arrive(stranger, fleet.at(0));
   const gone = once(first as unknown as EventTarget, 'close');
   const rest: Connection[] = [];
-  for (let count = 1; count < MAX_STRANGERS; count += 1) rest.push(await arrive(stranger, fleet.at(0)));
+  for (let count = 1; count < MAX_UNAUTHENTICATED; count += 1) rest.push(await arrive(stranger, fleet.at(0)));
   assert.equal(first.status, 'open');
   await using late = await Stranger.arrive();
   const lateOne = await arrive(late, fleet.at(0));
@@ -141,7 +142,7 @@ test('a non-member may open only a few streams, and a member many', async () => 
   };
   const few = await openMany();
   // An earlier stream may still be closing.
-  assert.ok(few <= STRANGER_STREAMS + 1, `${few} streams`);
+  assert.ok(few <= UNAUTHENTICATED_STREAMS + 1, `${few} streams`);
   node.mesh.setCluster('test', [...fleet.known(), { id: stranger.host.peerId.toString(), addresses: [] }]);
   assert.equal(await openMany(), 100);
 });
@@ -197,7 +198,7 @@ test('a removed member is disconnected and its RPCs fail', async () => {
   // A duplicate connection may arrive after the removal. It counts as unauthenticated and closes after this timeout.
   const clock: Clock = {
     ...systemClock,
-    after: (delayMs, task) => systemClock.after(delayMs === STRANGER_LIMIT_MS ? 20 : delayMs, task),
+    after: (delayMs, task) => systemClock.after(delayMs === UNAUTHENTICATED_TIMEOUT_MS ? 20 : delayMs, task),
   };
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();

@@ -1,31 +1,37 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Connection } from '@libp2p/interface';
+import { DuplicatePeerDetector } from '../../../node/mesh/duplicate-peer-detector.ts';
 import { PeerTable } from '../../../node/mesh/peer-table.ts';
-import { isOlder, judge, readStart, type Start, writeStart } from '../../../node/mesh/starts.ts';
-import { TwinWatch } from '../../../node/mesh/twin-watch.ts';
+import {
+  compareStarts,
+  isOlder,
+  type ProcessStart,
+  readStart,
+  writeStart,
+} from '../../../node/mesh/process-start.ts';
 import type { ControlRequest } from '../../../protocols/schema/messages.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { Fleet, type Node } from './fleet.ts';
 
-const startOf = (atMs: number, digit: string): Start => ({ atMs, nonce: digit.repeat(32) });
+const startOf = (atMs: number, digit: string): ProcessStart => ({ atMs, nonce: digit.repeat(32) });
 const [A, B] = [startOf(1, 'a'), startOf(2, 'b')];
 
 describe('judge', () => {
   test('reports duplicates only if the first process responds again after the second', () => {
-    assert.equal(judge(A, B, A), 'twins');
-    assert.equal(judge(B, A, B), 'twins');
+    assert.equal(compareStarts(A, B, A), 'twins');
+    assert.equal(compareStarts(B, A, B), 'twins');
   });
 
   test('never mistakes a restart for a duplicate, even if the old connection appears open', () => {
-    assert.equal(judge(A, B, null), 'restarted');
-    assert.equal(judge(A, B, B), 'restarted', 'the address of the old process leads to the new one');
+    assert.equal(compareStarts(A, B, null), 'restarted');
+    assert.equal(compareStarts(A, B, B), 'restarted', 'the address of the old process leads to the new one');
   });
 
   test('recognizes two connections of the same process', () => {
-    assert.equal(judge(A, { ...A }, A), 'same');
+    assert.equal(compareStarts(A, { ...A }, A), 'same');
   });
 });
 
@@ -48,19 +54,19 @@ describe('TwinWatch', () => {
     const table = new PeerTable({ self: 'self' }, { clock });
     table.setMembers([{ id: 'm', addresses: [] }]);
     const aborted: string[] = [];
-    const starts = new Map<Connection, Start | null>();
-    const watch = new TwinWatch({
+    const starts = new Map<Connection, ProcessStart | null>();
+    const watch = new DuplicatePeerDetector({
       clock,
       logger: silentLogger,
       table,
-      ask: async (connection) => {
+      requestReport: async (connection) => {
         const start = starts.get(connection) ?? null;
         return start && { start, addresses: [] };
       },
-      tell: async () => {},
-      onTwins: () => {},
+      notify: async () => {},
+      onDuplicate: () => {},
     });
-    const connect = (name: string, start: Start | null): Connection => {
+    const connect = (name: string, start: ProcessStart | null): Connection => {
       const remote = { remotePeer: { toString: () => 'm' }, remoteAddr: `/ip4/10.0.0.1/tcp/${name}` };
       const connection = { ...remote, abort: () => aborted.push(name) } as unknown as Connection;
       starts.set(connection, start);
@@ -85,7 +91,7 @@ describe('TwinWatch', () => {
     const { watch, connect, aborted } = setUp();
     const [first, second] = [connect('1', B), connect('2', A)];
     assert.deepEqual([await watch.admits(first), await watch.admits(second)], [false, true]);
-    assert.deepEqual([watch.isShut(first), watch.isShut(second)], [true, false]);
+    assert.deepEqual([watch.isBlocked(first), watch.isBlocked(second)], [true, false]);
     assert.equal(await watch.admits(connect('3', B)), false);
     assert.deepEqual(aborted, ['1', '3']);
   });
@@ -128,7 +134,7 @@ describe('a process with the key of a member', () => {
     twin.mesh.sendRaftFrame(watcher.mesh.id, FRAME);
     await eventually('the twin is told', () => told.length > 0);
     assert.deepEqual(told[0], { type: 'twin', addresses: first.mesh.addresses() });
-    const [seen] = watcher.mesh.twins();
+    const [seen] = watcher.mesh.duplicatePeers();
     assert.deepEqual(
       [seen?.id, seen?.kept, seen?.refused],
       [first.mesh.id, first.mesh.addresses()[0], twin.mesh.addresses()[0]],
@@ -150,8 +156,8 @@ describe('a process with the key of a member', () => {
     ];
     await fleet.form([newer, watcher]);
     older.mesh.setCluster('test', fleet.known([watcher]));
-    await eventually('the watcher sees both', () => watcher.mesh.twins().length > 0);
-    const [seen] = watcher.mesh.twins();
+    await eventually('the watcher sees both', () => watcher.mesh.duplicatePeers().length > 0);
+    const [seen] = watcher.mesh.duplicatePeers();
     assert.deepEqual([seen?.kept, seen?.refused], [older.mesh.addresses()[0], newer.mesh.addresses()[0]]);
     older.mesh.sendRaftFrame(watcher.mesh.id, FRAME);
     await watcher.recorder.until(() => watcher.recorder.frames.length > 0);
@@ -166,6 +172,6 @@ describe('a process with the key of a member', () => {
     await next.recorder.until(() => next.recorder.isConnected(watcher.mesh.id));
     next.mesh.sendRaftFrame(watcher.mesh.id, FRAME);
     await watcher.recorder.until(() => watcher.recorder.frames.length > 0);
-    assert.deepEqual([watcher.mesh.twins(), told], [[], []]);
+    assert.deepEqual([watcher.mesh.duplicatePeers(), told], [[], []]);
   });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { WrongProofs } from '../../../node/mesh/wrong-proofs.ts';
+import { AuthFailureThrottle } from '../../../node/mesh/auth-failure-throttle.ts';
 import { PROOF_LIMIT_MS } from '../../../protocols/join/index.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -9,7 +9,7 @@ function setUp() {
   const clock = new FakeClock();
   const lines: [string, Record<string, unknown>][] = [];
   const warn = (fields: object, message: string) => lines.push([message, fields as Record<string, unknown>]);
-  const wrong = new WrongProofs({ clock, logger: { ...silentLogger, warn } });
+  const wrong = new AuthFailureThrottle({ clock, logger: { ...silentLogger, warn } });
   /** Returns how long the rejection of a wrong proof is delayed. */
   const wait = async (source: string, peer = 'p'): Promise<number> => {
     const begun = clock.monotonicMs();

@@ -4,7 +4,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
-import { costOn, type DomainOffer, isFit, lendOf, waysOn } from '../../../node/scheduler/capacity/offers.ts';
+import {
+  afterAllocation,
+  costOn,
+  type DomainOffer,
+  fitsNow,
+  waysOn,
+} from '../../../node/scheduler/capacity/offers.ts';
 import type { WayDemand } from '../../../node/scheduler/demand.ts';
 import type { Placement } from '../../../node/state/lent-ways.ts';
 
@@ -36,7 +42,7 @@ function best(wanted: WayDemand, offers: readonly DomainOffer[]): DomainOffer[] 
   const isThere = (each: DomainOffer): boolean =>
     pinnedTo === null || (pinnedTo.node === each.node && pinnedTo.domain === each.domain);
   const left = (each: DomainOffer): number => each.freeWays - costOn(each, wanted);
-  const fits = offers.filter((each) => isThere(each) && isFit(each, wanted));
+  const fits = offers.filter((each) => isThere(each) && fitsNow(each, wanted));
   const least = Math.min(...fits.map(left));
   const most = Math.max(...fits.filter((each) => left(each) === least).map(({ freeCpus }) => freeCpus));
   return fits.filter((each) => left(each) === least && each.freeCpus === most);
@@ -60,8 +66,8 @@ test('the best fit matches a linear scan, also after offers are allocated, chang
         assert.equal(index.size, all.length);
         if (found === undefined || placement === null) return;
         assert.equal(placement.ways, waysOn(found, wanted.ways));
-        index.lend(wanted, placement);
-        all = all.map((each) => (each === found ? lendOf(each, wanted) : each));
+        index.allocate(wanted, placement);
+        all = all.map((each) => (each === found ? afterAllocation(each, wanted) : each));
       };
       demands.forEach(check);
       for (const [node, others] of later) {
@@ -94,12 +100,12 @@ test('releasing all runs restores the original offer, in any order', () => {
         };
         const placement = index.place(wanted);
         if (placement !== null) {
-          index.lend(wanted, placement);
+          index.allocate(wanted, placement);
           there.push({ wanted, placement });
         }
-        for (const gone of there.splice(ending, 1)) index.return(gone.wanted, gone.placement);
+        for (const gone of there.splice(ending, 1)) index.release(gone.wanted, gone.placement);
       }
-      for (const { wanted, placement } of there) index.return(wanted, placement);
+      for (const { wanted, placement } of there) index.release(wanted, placement);
       assert.deepEqual(index.all, [quiet]);
     }),
   );
@@ -118,7 +124,7 @@ test('if no domain has the wanted ways, one with the needed ways grants all of i
   const index = new Offers([offerOf('a', 3), offerOf('b', 6), offerOf('c', 5)]);
   const placed = index.place(wanted);
   assert.deepEqual(placed, { node: 'c', domain: 0, ways: 5 });
-  index.lend(wanted, placed ?? assert.fail());
+  index.allocate(wanted, placed ?? assert.fail());
   assert.equal(index.on('c')[0]?.freeWays, 0);
   assert.deepEqual(index.place(wanted), { node: 'b', domain: 0, ways: 6 });
   assert.equal(index.place({ ...wanted, choice: null }), null, 'whose need is not known waits for all');

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type InLine, OrderedList } from '../../../node/scheduler/queue/ordered-list.ts';
+import { type ListItem, OrderedList } from '../../../node/scheduler/queue/ordered-list.ts';
 
-interface Item extends InLine<Item> {
+interface Item extends ListItem<Item> {
   readonly value: number;
 }
 

@@ -354,11 +354,11 @@ describe('the work of a planning pass', () => {
         waiting.put(createRun(spec(`r${run}`, { ways: 1, ...wish }), null));
       waiting.put(queuedRun('last', 1));
       const seen: string[] = [];
-      const keptFrom = ({ id }: { id: string }) => {
+      const excludedNodes = ({ id }: { id: string }) => {
         seen.push(id);
         return new Set<string>();
       };
-      const rules = { nowMs: 0, starvationMs: 1, health: withoutRuby('idle'), poison: { keptFrom } };
+      const rules = { nowMs: 0, starvationMs: 1, health: withoutRuby('idle'), poison: { excludedNodes } };
       const plan = () => planQueue(waiting.queue(), [domain('idle', 16), domain('full', 0)], rules);
       assert.deepEqual(
         plan().map(({ run }) => run.spec.id),

@@ -26,7 +26,7 @@ test('waits grow on one overloaded node, and are zero on two nodes', () => {
     waitsMs: [0, 1_000, 2_000, 3_000, 4_000],
     tenantWaitsMs: new Map([['default', [0, 1000, 2000, 3000, 4000]]]),
     unplaced: 0,
-    lastsMs: 10_000,
+    makespanMs: 10_000,
     waysInUse: 1,
   });
   const both = replay(steady(5), [domain('a'), domain('b')], FREE);
@@ -34,7 +34,7 @@ test('waits grow on one overloaded node, and are zero on two nodes', () => {
     waitsMs: [0, 0, 0, 0, 0],
     unplaced: 0,
     tenantWaitsMs: new Map([['default', [0, 0, 0, 0, 0]]]),
-    lastsMs: 6_000,
+    makespanMs: 6_000,
     waysInUse: 10 / 12,
   });
 });
@@ -52,7 +52,7 @@ test('runs that fit nowhere are counted, and an empty replay gives zeros', () =>
     waitsMs: [],
     tenantWaitsMs: new Map(),
     unplaced: 0,
-    lastsMs: 0,
+    makespanMs: 0,
     waysInUse: 0,
   });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OBJECTIONS, type PeerObjection } from '../../../node/consensus/objections.ts';
+import { type PeerViolation, VIOLATIONS } from '../../../node/consensus/protocol-violations.ts';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import { viewCluster } from '../../../node/service/cluster-view.ts';
@@ -16,22 +16,22 @@ test('health reports a member that recently violated the Raft protocol, with a r
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(liar, { id: liar, name: 'mallory' }) });
   const now = clock.monotonicMs();
-  const objections: PeerObjection[] = [
-    { peer: liar, objection: 'second-leader', count: 3, lastAtMs: now - 1000 },
-    { peer: liar, objection: 'unsound-append', count: 1, lastAtMs: now - 3_600_000 },
-    { peer: self, objection: 'not-a-voter', count: 1, lastAtMs: now },
+  const objections: PeerViolation[] = [
+    { peer: liar, violation: 'second-leader', count: 3, lastAtMs: now - 1000 },
+    { peer: liar, violation: 'unsound-append', count: 1, lastAtMs: now - 3_600_000 },
+    { peer: self, violation: 'not-a-voter', count: 1, lastAtMs: now },
   ];
   const { health } = viewCluster({
-    consensus: { status: () => emptyStatus(self), objections: () => objections },
+    consensus: { status: () => emptyStatus(self), violations: () => objections },
     stateStore,
     statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
-    mesh: { id: self, peers: () => [], twins: () => [] },
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
     clusterId: () => null,
     clock,
   });
   const named = health.reasons.filter((reason) => reason.includes('examine it'));
   assert.deepEqual(named, [
-    `mallory ${OBJECTIONS['second-leader'].says}: examine it, or remove it with: fsched workers remove ${liar}`,
+    `mallory ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched workers remove ${liar}`,
   ]);
 });
 
@@ -43,10 +43,10 @@ test('health reports a member that runs twice, with both addresses and a remedy'
   const twins = { id, kept: '/ip4/10.0.0.1/tcp/8300', refused: '/ip4/10.0.0.2/tcp/8300' };
   const reasonsAt = (lastAtMs: number): string[] =>
     viewCluster({
-      consensus: { status: () => emptyStatus(self), objections: () => [] },
+      consensus: { status: () => emptyStatus(self), violations: () => [] },
       stateStore,
       statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
-      mesh: { id: self, peers: () => [], twins: () => [{ ...twins, lastAtMs }] },
+      mesh: { id: self, peers: () => [], duplicatePeers: () => [{ ...twins, lastAtMs }] },
       clusterId: () => null,
       clock,
     }).health.reasons.filter((reason) => reason.includes('twice'));
@@ -70,10 +70,10 @@ test('health reports a member whose clock differs from the majority, with the di
     assert.ok(statusCache.hear(notice));
   const peers = ids.map((id) => ({ ...peerOf(id), lastHeardAtMs: clock.monotonicMs() }));
   const { health } = viewCluster({
-    consensus: { status: () => emptyStatus(self), objections: () => [] },
+    consensus: { status: () => emptyStatus(self), violations: () => [] },
     stateStore,
     statusCache,
-    mesh: { id: self, peers: () => peers, twins: () => [] },
+    mesh: { id: self, peers: () => peers, duplicatePeers: () => [] },
     clusterId: () => null,
     clock,
   });
@@ -107,11 +107,11 @@ test("the view shows each member's drain state, run count and replication lag", 
   const { members } = viewCluster({
     consensus: {
       status: () => ({ ...emptyStatus(master), role: 'leader', leader: master, lastIndex: 9, progress }),
-      objections: () => [],
+      violations: () => [],
     },
     stateStore,
     statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
-    mesh: { id: master, peers: () => [], twins: () => [] },
+    mesh: { id: master, peers: () => [], duplicatePeers: () => [] },
     clusterId: () => null,
     clock,
   });
@@ -132,10 +132,10 @@ test("the view prefers a member's non-loopback address", () => {
   const addresses = ['/ip4/127.0.0.1/tcp/8300', '/ip6/::1/tcp/8300', '/ip4/10.0.0.2/tcp/8300'];
   apply({ type: 'member-put', member: memberOf(id, { id, addresses }) });
   const { members } = viewCluster({
-    consensus: { status: () => emptyStatus(self), objections: () => [] },
+    consensus: { status: () => emptyStatus(self), violations: () => [] },
     stateStore,
     statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
-    mesh: { id: self, peers: () => [], twins: () => [] },
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
     clusterId: () => null,
     clock,
   });

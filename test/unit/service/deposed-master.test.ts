@@ -30,7 +30,7 @@ async function workerOf(bench: WorkerBench) {
     invocations: { report: () => assert.fail(), preload: () => assert.fail() },
     consensus: {
       status: () => status,
-      imagePart: async () => null,
+      snapshotChunk: async () => null,
       onChange: (listener) => {
         listeners.add(listener);
         return () => listeners.delete(listener);

@@ -18,42 +18,42 @@ function setUp() {
 
 test('a replayed digest is ignored, so a lagging node still knows that it lags', () => {
   const { statusCache } = setUp();
-  assert.ok(statusCache.hear(digestOf(5)));
+  assert.ok(statusCache.receive(digestOf(5)));
   assert.ok(statusCache.isCaughtUp());
-  assert.ok(statusCache.hear(digestOf(9)));
-  assert.equal(statusCache.hear(digestOf(5)), false);
+  assert.ok(statusCache.receive(digestOf(9)));
+  assert.equal(statusCache.receive(digestOf(5)), false);
   assert.deepEqual([statusCache.newest?.commitIndex, statusCache.isCaughtUp()], [9, false]);
 });
 
 test('only digests from the known leader of the current term are accepted', () => {
   const { statusCache, status } = setUp();
   for (const other of [digestOf(9, 1), digestOf(9, 3), digestOf(9, 2, OTHER)])
-    assert.equal(statusCache.hear(other), false);
+    assert.equal(statusCache.receive(other), false);
   assert.equal(statusCache.newest, null);
-  assert.ok(statusCache.hear(digestOf(5)));
+  assert.ok(statusCache.receive(digestOf(5)));
   status.term = 3;
   status.leader = OTHER;
   assert.equal(statusCache.isCaughtUp(), false);
-  assert.ok(statusCache.hear(digestOf(4, 3, OTHER)), 'another term begins anew');
+  assert.ok(statusCache.receive(digestOf(4, 3, OTHER)), 'another term begins anew');
   status.leader = null;
-  assert.equal(statusCache.hear(digestOf(7, 3, OTHER)), false);
+  assert.equal(statusCache.receive(digestOf(7, 3, OTHER)), false);
 });
 
 test("an unchanged digest is accepted at most at the master's heartbeat rate", () => {
   const { statusCache, clock } = setUp();
-  assert.ok(statusCache.hear(digestOf(5)));
-  assert.equal(statusCache.hear(digestOf(5)), false);
+  assert.ok(statusCache.receive(digestOf(5)));
+  assert.equal(statusCache.receive(digestOf(5)), false);
   clock.advance(1000);
-  assert.ok(statusCache.hear(digestOf(5)));
+  assert.ok(statusCache.receive(digestOf(5)));
 });
 
 test('staleness is measured from the last time the node was known to be caught up', () => {
   const { clock, status, statusCache } = setUp();
   assert.equal(statusCache.staleMs(), null);
-  statusCache.hear(digestOf(5));
+  statusCache.receive(digestOf(5));
   clock.advance(1_000);
   assert.equal(statusCache.staleMs(), 1_000);
-  statusCache.hear(digestOf(9));
+  statusCache.receive(digestOf(9));
   clock.advance(1_000);
   assert.equal(statusCache.staleMs(), 2_000, 'four entries are on their way');
   status.appliedIndex = 9;

@@ -175,7 +175,7 @@ test('events contain no parameters, secrets or output of a program', () => {
 });
 
 test('events are filtered by type, run, task and node, and missed events are always reported', () => {
-  const { log, apply } = setUp({ keptEvents: 3 });
+  const { log, apply } = setUp({ retainedEvents: 3 });
   apply({ type: 'run-create', spec: spec('r1'), assignment: assignment({ node: M1 }) });
   apply({ type: 'run-create', spec: spec('r2'), assignment: assignment({ node: M2 }) });
   const ids = (filter: Partial<EventFilter>) => allOf(log, 0, { ...ALL, ...filter }).map(({ id }) => id);

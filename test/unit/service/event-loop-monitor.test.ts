@@ -14,7 +14,7 @@ function watchOf(lags: readonly number[], leads = true) {
     { electionTimeoutMs: 600 },
     {
       readLag: () => left.shift() ?? 0,
-      handOver: () => {
+      transferLeadership: () => {
         if (leads) did.push(clock.monotonicMs());
         return leads;
       },

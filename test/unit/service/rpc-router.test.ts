@@ -27,7 +27,7 @@ function setUp(known: Partial<ConsensusStatus> = { term: 5, leader: MASTER }) {
     invocations: { report: () => assert.fail(), preload: () => assert.fail() },
     consensus: {
       status: () => status,
-      imagePart: async () => null,
+      snapshotChunk: async () => null,
       onChange: (listener) => {
         listeners.add(listener);
         return () => listeners.delete(listener);

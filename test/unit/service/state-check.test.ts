@@ -11,12 +11,12 @@ const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observ
 /** A node whose digests carry the latest checksum of `master`. */
 function nodeWith(master: () => StateCheck | null) {
   const { stateStore, apply } = stateWithTask();
-  const heard = (): ClusterDigest | null => {
+  const lastDigest = (): ClusterDigest | null => {
     const checksum = master()?.newest;
     const digest = { term: 1, master: peerId('master'), commitIndex: 1, versions, queued: 0, running: 0 };
     return { ...digest, ...(checksum && { checksum }) };
   };
-  const check = new StateCheck({ changes: 10 }, { stateStore, heard });
+  const check = new StateCheck({ changes: 10 }, { stateStore, lastDigest });
   check.start();
   const run = (id: string): void => void apply({ type: 'run-create', spec: spec(id), assignment: null });
   return { stateStore, check, run };

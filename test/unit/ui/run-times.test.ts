@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RunDetail } from '../../../client/index.ts';
 import { formatSeconds } from '../../../node/lib/format.ts';
-import { phasesOf } from '../../../node/present/run-phases.ts';
+import { phasesOf } from '../../../node/ui/shared/run-phases.ts';
 import { timesOf } from '../../../node/ui/shared/run-times.ts';
 
 const at = (seconds: number): string => new Date(1000 * seconds).toISOString();

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { HeldLease } from '../../../node/llc/partitions/held-lease.ts';
 import {
+  type EnforcementStatus,
   type Lease,
   type PartitionRefusal,
   type PartitionRequest,
-  type Standing,
   unenforced,
 } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
@@ -44,7 +44,7 @@ class NotedPartitions extends UnenforcedPartitions {
     return answer;
   }
 
-  override async enter(lease: Lease, pid: number): Promise<Standing> {
+  override async enter(lease: Lease, pid: number): Promise<EnforcementStatus> {
     // Whether what will be the program is still something else. Others than root may not ask what it executes.
     const [command] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
     this.calls.push(`enter ${lease.runId} ${command !== process.execPath}`);

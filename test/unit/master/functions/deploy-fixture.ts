@@ -43,7 +43,10 @@ export function setUp(t: TestContext) {
     propose: async (command: Command) => succeed(apply(command)),
     statusCache: {
       get: (node: string) =>
-        ({ heardAtMs: 0, notice: noticeOf(node, { platforms: { python: platforms[node] ?? '' } }) }) as never,
+        ({
+          receivedAtMs: 0,
+          notice: noticeOf(node, { platforms: { python: platforms[node] ?? '' } }),
+        }) as never,
     },
     shelf: { open: async () => null, path: () => null, ingest: () => assert.fail() },
   };

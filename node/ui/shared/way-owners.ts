@@ -1,6 +1,6 @@
 /** Determines the owner of each way of a last-level cache, for drawing. Pure. */
-import type { Domain } from '../../client/index.ts';
-import type { Hold } from '../../protocols/schema/capacity.ts';
+import type { Domain } from '../../../client/index.ts';
+import type { Hold } from '../../../protocols/schema/capacity.ts';
 
 export type WayOwner =
   | { readonly kind: 'free' | 'reserve' | 'foreign' | 'pool' }

@@ -7,7 +7,7 @@ import type { Entry, NodeId } from '../consensus/types.ts';
 import { saveIdentity } from '../membership/cluster-identity.ts';
 import { encodeCommand } from '../state/commands.ts';
 
-export interface Founding {
+export interface NewCluster {
   readonly node: NodeId;
   /** The id of the previous cluster, or null if unknown. */
   readonly clusterId: string | null;
@@ -22,11 +22,11 @@ export interface Founding {
   readonly action: 'recover' | 'restore';
 }
 
-export async function foundAnew(store: LogStore, founding: Founding, atMs: number): Promise<void> {
-  const { node, newClusterId, lastIndex, term } = founding;
+export async function foundNewCluster(store: LogStore, newCluster: NewCluster, atMs: number): Promise<void> {
+  const { node, newClusterId, lastIndex, term } = newCluster;
   const configuration = { voters: [node], learners: [] };
   const added: Entry[] = [{ kind: 'configuration', term, index: lastIndex + 1, configuration }];
-  for (const command of commandsOf(founding, atMs)) {
+  for (const command of commandsOf(newCluster, atMs)) {
     const index = lastIndex + 1 + added.length;
     added.push({ kind: 'command', term, index, data: encodeCommand(command) });
   }
@@ -43,7 +43,7 @@ export async function foundAnew(store: LogStore, founding: Founding, atMs: numbe
 
 /** Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. */
 function commandsOf(
-  { node, clusterId, newClusterId, removed, action }: Founding,
+  { node, clusterId, newClusterId, removed, action }: NewCluster,
   atMs: number,
 ): readonly Command[] {
   const entry = {

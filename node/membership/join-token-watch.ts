@@ -10,29 +10,29 @@ import type { StateStore } from '../state/state-store.ts';
 import { loadToken } from './token.ts';
 
 /** Polling interval. Operators can add or remove token files at any time. */
-const LOOK_MS = 10_000;
+const CHECK_PERIOD_MS = 10_000;
 
-export interface HeldTokenOptions {
+export interface JoinTokenWatchOptions {
   /** The token file in the data directory. */
   readonly ownFile: string;
   /** The token file that the operator supplied, or null. */
   readonly givenFile: string | null;
 }
 
-export interface HeldTokenDependencies {
+export interface JoinTokenWatchDependencies {
   readonly stateStore: Pick<StateStore, 'tokens' | 'onApplied' | 'onReplaced'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export class HeldToken {
-  readonly #options: HeldTokenOptions;
-  readonly #deps: HeldTokenDependencies;
+export class JoinTokenWatch {
+  readonly #options: JoinTokenWatchOptions;
+  readonly #deps: JoinTokenWatchDependencies;
   #trouble: string | null = null;
   #stops: Cancel[] = [];
-  #due: Cancel | null = null;
+  #cancelCheck: Cancel | null = null;
 
-  constructor(options: HeldTokenOptions, dependencies: HeldTokenDependencies) {
+  constructor(options: JoinTokenWatchOptions, dependencies: JoinTokenWatchDependencies) {
     this.#options = options;
     this.#deps = dependencies;
   }
@@ -46,37 +46,37 @@ export class HeldToken {
     const { clock, stateStore } = this.#deps;
     const ends = ['token-revoke', 'join-token-put', 'member-remove'];
     this.#stops = [
-      clock.every(LOOK_MS, () => void this.look()),
+      clock.every(CHECK_PERIOD_MS, () => void this.check()),
       stateStore.onApplied(({ type }) => {
-        if (ends.includes(type)) this.#lookSoon();
+        if (ends.includes(type)) this.#scheduleCheck();
       }),
-      stateStore.onReplaced(() => this.#lookSoon()),
+      stateStore.onReplaced(() => this.#scheduleCheck()),
     ];
-    this.#lookSoon();
+    this.#scheduleCheck();
   }
 
   stop(): void {
-    this.#due?.();
+    this.#cancelCheck?.();
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { ownFile, givenFile } = this.#options;
-    const troubles: string[] = [];
+    const warnings: string[] = [];
     for (const file of new Set([ownFile, givenFile])) {
       const id = file === null ? null : await this.#revokedIn(file);
       if (file === null || id === null || (file === ownFile && (await this.#remove(file, id)))) continue;
       const where = file === ownFile ? 'join-token in its data directory' : 'the file of --token-file';
-      troubles.push(`${where} holds join token ${id}, which was revoked: remove or replace it`);
+      warnings.push(`${where} holds join token ${id}, which was revoked: remove or replace it`);
     }
-    this.#trouble = troubles[0] ?? null;
+    this.#trouble = warnings[0] ?? null;
   }
 
   /** Coalesces checks, because log replay at startup can revoke many tokens at once. */
-  #lookSoon(): void {
-    this.#due ??= this.#deps.clock.after(0, () => {
-      this.#due = null;
-      void this.look();
+  #scheduleCheck(): void {
+    this.#cancelCheck ??= this.#deps.clock.after(0, () => {
+      this.#cancelCheck = null;
+      void this.check();
     });
   }
 

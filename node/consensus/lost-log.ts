@@ -6,7 +6,7 @@
 import type { CoreState } from './core-state.ts';
 import type { NodeId } from './types.ts';
 
-export interface Lost {
+export interface LostLog {
   /** The last term in which the node voted or acknowledged entries. */
   readonly term: number;
   /** An upper bound on the indexes that it acknowledged in that term. */
@@ -20,7 +20,7 @@ export interface Lost {
  * everything committed before its term, so one entry from a later term proves that nothing is missing. Within the same
  * term, the log must reach `lost.index`.
  */
-export function reviewLost(s: CoreState): void {
+export function reviewLostLog(s: CoreState): void {
   if (s.lost === null) return;
   const { index } = s.durability;
   const term = s.log.termAt(index) ?? 0;

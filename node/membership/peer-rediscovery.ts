@@ -8,9 +8,9 @@ import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Discovery } from './discovery.ts';
 
-const LOOK_PERIOD_MS = 5_000;
+const SEARCH_PERIOD_MS = 5_000;
 
-export interface SeekerDependencies {
+export interface PeerRediscoveryDependencies {
   readonly mesh: Pick<Mesh, 'peers' | 'reach'>;
   readonly consensus: { status(): Pick<ConsensusStatus, 'leader'> };
   readonly discovery: Pick<Discovery, 'find'>;
@@ -18,26 +18,26 @@ export interface SeekerDependencies {
   readonly logger: Logger;
 }
 
-export class Seeker {
-  readonly #deps: SeekerDependencies;
+export class PeerRediscovery {
+  readonly #deps: PeerRediscoveryDependencies;
   #stop: Cancel = () => {};
-  #looking = false;
+  #searching = false;
 
-  constructor(dependencies: SeekerDependencies) {
+  constructor(dependencies: PeerRediscoveryDependencies) {
     this.#deps = dependencies;
   }
 
   start(): void {
-    this.#stop = this.#deps.clock.every(LOOK_PERIOD_MS, () => void this.#look());
+    this.#stop = this.#deps.clock.every(SEARCH_PERIOD_MS, () => void this.#search());
   }
 
   stop(): void {
     this.#stop();
   }
 
-  async #look(): Promise<void> {
-    if (this.#looking || !this.#isLost()) return;
-    this.#looking = true;
+  async #search(): Promise<void> {
+    if (this.#searching || !this.#isLost()) return;
+    this.#searching = true;
     try {
       for (const { target } of await this.#deps.discovery.find()) {
         if (!this.#isLost()) return;
@@ -45,7 +45,7 @@ export class Seeker {
         this.#deps.logger.debug({ target, reached }, 'searched for lost members');
       }
     } finally {
-      this.#looking = false;
+      this.#searching = false;
     }
   }
 

@@ -13,21 +13,21 @@ import type { NodeId } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { DialRules } from '../net/dial-rules.ts';
 import { dialable } from './dialable.ts';
+import type { ProcessReport } from './duplicate-peer-detector.ts';
 import { createDialler, type WithIdentify } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
-import { readStart, type Start } from './starts.ts';
-import type { Told } from './twin-watch.ts';
+import { type ProcessStart, readStart } from './process-start.ts';
 
 /** A live process responds within this time. It also bounds how long a stale address can delay startup. */
-const ANSWER_LIMIT_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 2_000;
 
 /** Requests the start record and addresses of the remote process. Returns null if it sends none in time. */
-export async function askStart(
+export async function requestStart(
   host: Libp2p<WithIdentify>,
   connection: Connection,
   clock: Clock,
-  limitMs = ANSWER_LIMIT_MS,
-): Promise<Told | null> {
+  limitMs = RESPONSE_TIMEOUT_MS,
+): Promise<ProcessReport | null> {
   using limit = deadline(limitMs, clock);
   try {
     const answer = await host.services.identify.identify(connection, { signal: limit.signal });
@@ -39,17 +39,17 @@ export async function askStart(
 }
 
 /** Tells the remote process to check `addresses` for a duplicate of itself. It may exit before it responds. */
-export async function tellTwin(
+export async function notifyDuplicate(
   connection: Connection,
   addresses: readonly string[],
   clock: Clock,
 ): Promise<void> {
   try {
-    const options = { clock, limitMs: ANSWER_LIMIT_MS };
+    const options = { clock, limitMs: RESPONSE_TIMEOUT_MS };
     const stream = await openStream(connection, CONTROL_PROTOCOL, options);
     const request = { type: 'twin', addresses } as const;
     const caller = new ControlCaller(stream, { timers: clock });
-    await caller.call(request, { timeoutMs: ANSWER_LIMIT_MS });
+    await caller.call(request, { timeoutMs: RESPONSE_TIMEOUT_MS });
     await caller.close();
   } catch {
     // The caller rejects the duplicate whether or not the notification arrived.
@@ -60,22 +60,22 @@ export async function tellTwin(
  * Returns the first of `addresses` at which a duplicate of this node runs, or null.
  * @param isTwin decides from the start record of the process that has the key, which is null for older releases
  */
-export async function findTwin(
+export async function findDuplicate(
   self: NodeId,
   addresses: readonly string[],
-  { clock, rules, isTwin }: FindTwinDependencies,
+  { clock, rules, isDuplicate }: FindDuplicateDependencies,
 ): Promise<string | null> {
   if (addresses.length === 0) return null;
   const host = await createDialler(await generateKeyPair('Ed25519'));
   await host.start();
   const look = async (address: string): Promise<string | null> => {
-    using limit = deadline(ANSWER_LIMIT_MS, clock);
+    using limit = deadline(RESPONSE_TIMEOUT_MS, clock);
     try {
       const permitted = await dialable(multiaddr(`${address}/p2p/${self}`), rules);
       if (permitted.length === 0) return null;
       // Dial each address separately, because one of them may lead to this process.
       const connection = await host.dial([...permitted], { signal: limit.signal, force: true });
-      return isTwin((await askStart(host, connection, clock))?.start ?? null) ? address : null;
+      return isDuplicate((await requestStart(host, connection, clock))?.start ?? null) ? address : null;
     } catch {
       return null;
     }
@@ -88,8 +88,8 @@ export async function findTwin(
   }
 }
 
-interface FindTwinDependencies {
+interface FindDuplicateDependencies {
   readonly clock: Clock;
   readonly rules: DialRules;
-  readonly isTwin: (start: Start | null) => boolean;
+  readonly isDuplicate: (start: ProcessStart | null) => boolean;
 }

@@ -10,11 +10,11 @@ import type { Topology } from '../types.ts';
 import { Mount, type MountParts } from './mount.ts';
 import { isAbsent, messageOf } from './survey.ts';
 
-export interface MountKeeperOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'percentFor'> {
+export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'percentFor'> {
   readonly emulated: boolean;
 }
 
-export interface MountKeeperDependencies
+export interface MountMonitorDependencies
   extends Pick<MountParts, 'fs' | 'logger' | 'names' | 'functions' | 'note' | 'threadsOf' | 'listFamilies'> {
   readonly topology: Topology;
   /** Called when allocated or free ways have changed. */
@@ -25,12 +25,12 @@ type Phase =
   | { readonly name: 'new' | 'lost' | 'stopped'; readonly reason: string }
   | { readonly name: 'holding'; readonly mount: Mount };
 
-export class MountKeeper {
-  readonly #options: MountKeeperOptions;
-  readonly #dependencies: MountKeeperDependencies;
+export class MountMonitor {
+  readonly #options: MountMonitorOptions;
+  readonly #dependencies: MountMonitorDependencies;
   #phase: Phase = { name: 'new', reason: 'the node has not started' };
 
-  constructor(options: MountKeeperOptions, dependencies: MountKeeperDependencies) {
+  constructor(options: MountMonitorOptions, dependencies: MountMonitorDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
@@ -119,13 +119,14 @@ export class MountKeeper {
     const { reserveWays, limits, percentFor, emulated } = this.#options;
     try {
       // Check before taking the more expensive lock, because this may be polled for the node's whole life.
-      if ((await readIfThere(fs, 'schemata')) === null) return this.#notHere('resctrl is not mounted');
+      if ((await readIfThere(fs, 'schemata')) === null)
+        return this.#markUnavailable('resctrl is not mounted');
       await fs.locked(async () => {
         const read = await readResctrlTopology(fs, topology);
-        if (!read.ok) return this.#notHere(read.error.message);
+        if (!read.ok) return this.#markUnavailable(read.error.message);
         const { ways } = read.value;
         if (topology.domains.some((domain) => domain.ways < ways))
-          return this.#notHere(
+          return this.#markUnavailable(
             `resctrl has ${ways} ways, more than this node detected at startup: restart it`,
           );
         const parts = { fs, logger, topology: read.value, names, note, percentFor, functions };
@@ -136,11 +137,11 @@ export class MountKeeper {
         this.#dependencies.onChange?.();
       });
     } catch (error) {
-      this.#notHere(messageOf(error));
+      this.#markUnavailable(messageOf(error));
     }
   }
 
-  #notHere(reason: string): void {
+  #markUnavailable(reason: string): void {
     const { logger } = this.#dependencies;
     const known = this.#phase.name === 'lost' && this.#phase.reason === reason;
     if (this.#phase.name === 'new') logger.error({ reason }, 'cache partitions are not enforced');

@@ -6,27 +6,33 @@
  */
 import type { Clock, Random } from '../lib/ports.ts';
 
-export interface Start {
+export interface ProcessStart {
   readonly atMs: number;
   readonly nonce: string;
 }
 
-export const newStart = ({ clock, random }: { readonly clock: Clock; readonly random: Random }): Start => ({
+export const newStart = ({
+  clock,
+  random,
+}: {
+  readonly clock: Clock;
+  readonly random: Random;
+}): ProcessStart => ({
   atMs: clock.nowMs(),
   nonce: random.id(),
 });
 
 /** Encodes the record as the identify user agent, which members and unauthenticated peers can both read. */
-export const writeStart = ({ atMs, nonce }: Start): string => `fsched ${atMs}-${nonce}`;
+export const writeStart = ({ atMs, nonce }: ProcessStart): string => `fsched ${atMs}-${nonce}`;
 
 /** Returns null if the user agent is not a start record. Older releases send none. */
-export function readStart(userAgent: string | undefined): Start | null {
+export function readStart(userAgent: string | undefined): ProcessStart | null {
   const [, atMs, nonce] = /^fsched ([0-9]{1,15})-([0-9a-f]{32})$/.exec(userAgent ?? '') ?? [];
   return atMs === undefined || nonce === undefined ? null : { atMs: Number(atMs), nonce };
 }
 
 /** A total order that all nodes agree on. If members rejected different duplicates, both would continue to vote. */
-export const isOlder = (a: Start, b: Start): boolean =>
+export const isOlder = (a: ProcessStart, b: ProcessStart): boolean =>
   a.atMs < b.atMs || (a.atMs === b.atMs && a.nonce < b.nonce);
 
 /**
@@ -36,7 +42,11 @@ export const isOlder = (a: Start, b: Start): boolean =>
  * however fast it is and even on another host: the old process exits before the new one can respond, and the old
  * connection stays silent even if it appears open for a long time.
  */
-export function judge(first: Start, second: Start, again: Start | null): 'same' | 'restarted' | 'twins' {
+export function compareStarts(
+  first: ProcessStart,
+  second: ProcessStart,
+  again: ProcessStart | null,
+): 'same' | 'restarted' | 'twins' {
   if (first.nonce === second.nonce) return 'same';
   return again?.nonce === first.nonce ? 'twins' : 'restarted';
 }

@@ -1,25 +1,28 @@
 /** Repairs a log on a copy, which replaces the original only after the repair has finished. */
 import { cp, rename, rm } from 'node:fs/promises';
 
-interface Mended<T> {
+interface Repaired<T> {
   readonly value: T;
   /** The original is retained as `log.before-` plus this suffix. Null discards the copy and changes nothing. */
-  readonly keepAs: string | null;
+  readonly backupSuffix: string | null;
 }
 
 /** @param log the log directory, whose mark file is next to it */
-export async function onCopy<T>(log: string, mend: (copy: string) => Promise<Mended<T>>): Promise<T> {
+export async function repairOnCopy<T>(
+  log: string,
+  repair: (copy: string) => Promise<Repaired<T>>,
+): Promise<T> {
   const copy = `${log}.recovered`;
   try {
     for (const end of ['', '.mark']) {
       await rm(copy + end, { recursive: true, force: true });
       await cp(log + end, copy + end, { recursive: true, force: true }).catch(unlessMissing);
     }
-    const { value, keepAs } = await mend(copy);
-    if (keepAs === null) return value;
-    const kept = `${log}.before-${keepAs}`;
-    await rm(kept, { recursive: true, force: true });
-    await rename(log, kept);
+    const { value, backupSuffix } = await repair(copy);
+    if (backupSuffix === null) return value;
+    const backupPath = `${log}.before-${backupSuffix}`;
+    await rm(backupPath, { recursive: true, force: true });
+    await rename(log, backupPath);
     await rename(copy, log);
     // Rename the mark last. The old mark is valid until then, because the new log's sequence is ahead of it.
     await rename(`${copy}.mark`, `${log}.mark`);

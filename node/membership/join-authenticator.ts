@@ -9,24 +9,24 @@ import type { Clock } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 
-export interface DoorOptions {
+export interface JoinAuthenticatorOptions {
   /** The join token that this node was given or generated, or null. */
   readonly token: string | null;
 }
 
-export interface DoorDependencies {
+export interface JoinAuthenticatorDependencies {
   readonly stateStore: Pick<StateStore, 'member' | 'tokens'>;
   /** Whether this node has applied all committed entries. Until it has, an unknown token may simply be new. */
   readonly caughtUp: () => boolean;
   readonly clock: Clock;
 }
 
-export class Door {
+export class JoinAuthenticator {
   readonly #credential: TokenCredential | null;
   readonly #own: Known | null;
-  readonly #deps: DoorDependencies;
+  readonly #deps: JoinAuthenticatorDependencies;
 
-  constructor({ token }: DoorOptions, dependencies: DoorDependencies) {
+  constructor({ token }: JoinAuthenticatorOptions, dependencies: JoinAuthenticatorDependencies) {
     this.#credential = token === null ? null : joinCredential(token);
     this.#own = token === null ? null : { key: joinKey(token), refusal: null };
     this.#deps = dependencies;
@@ -54,7 +54,7 @@ export class Door {
     }
     const fault = faultOf(token, clock.nowMs());
     // An existing member may have missed the response to its join. It adds no node, so only revocation blocks it.
-    const isForgiven = fault !== 'REVOKED' && stateStore.member(bearer) !== undefined;
-    return { key: token.key, refusal: isForgiven || fault === 'UNKNOWN_TOKEN' ? null : fault };
+    const isExempt = fault !== 'REVOKED' && stateStore.member(bearer) !== undefined;
+    return { key: token.key, refusal: isExempt || fault === 'UNKNOWN_TOKEN' ? null : fault };
   }
 }

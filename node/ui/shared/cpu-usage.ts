@@ -1,5 +1,5 @@
 /** How many CPUs are reserved, which is the most common reason for a queue. Pure. */
-import type { Worker } from '../../client/index.ts';
+import type { Worker } from '../../../client/index.ts';
 
 export interface CpuUsage {
   readonly reserved: number;

@@ -17,18 +17,18 @@ const MAX_SOURCES = 4096;
 /** The first wrong proof is logged immediately. Later ones are summarized at this interval. */
 const LOG_PERIOD_MS = 10_000;
 
-export interface WrongProofsDependencies {
+export interface AuthFailureThrottleDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export class WrongProofs {
-  readonly #deps: WrongProofsDependencies;
+export class AuthFailureThrottle {
+  readonly #deps: AuthFailureThrottleDependencies;
   readonly #bySource = new Map<string, { readonly count: number; readonly untilMs: number }>();
-  #unsaid = { proofs: 0, peers: new Set<string>(), address: '' };
+  #unlogged = { proofs: 0, peers: new Set<string>(), address: '' };
   #period: Cancel | null = null;
 
-  constructor(dependencies: WrongProofsDependencies) {
+  constructor(dependencies: AuthFailureThrottleDependencies) {
     this.#deps = dependencies;
   }
 
@@ -49,22 +49,22 @@ export class WrongProofs {
     const { clock, logger } = this.#deps;
     if (this.#period === null) {
       logger.warn({ peer, address }, 'wrong join token');
-      this.#period = clock.after(LOG_PERIOD_MS, () => this.#sum());
+      this.#period = clock.after(LOG_PERIOD_MS, () => this.#logSummary());
       return;
     }
-    this.#unsaid.proofs += 1;
-    this.#unsaid.address = address;
-    if (this.#unsaid.peers.size < MAX_SOURCES) this.#unsaid.peers.add(peer);
+    this.#unlogged.proofs += 1;
+    this.#unlogged.address = address;
+    if (this.#unlogged.peers.size < MAX_SOURCES) this.#unlogged.peers.add(peer);
   }
 
-  #sum(): void {
+  #logSummary(): void {
     const { clock, logger } = this.#deps;
-    const { proofs, peers, address } = this.#unsaid;
-    this.#unsaid = { proofs: 0, peers: new Set(), address: '' };
+    const { proofs, peers, address } = this.#unlogged;
+    this.#unlogged = { proofs: 0, peers: new Set(), address: '' };
     this.#period = null;
     if (proofs === 0) return;
     const seconds = LOG_PERIOD_MS / 1000;
     logger.warn({ proofs, peers: peers.size, address, seconds }, 'wrong join tokens');
-    this.#period = clock.after(LOG_PERIOD_MS, () => this.#sum());
+    this.#period = clock.after(LOG_PERIOD_MS, () => this.#logSummary());
   }
 }

@@ -7,65 +7,69 @@ import { pause } from '../lib/pause.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import type { RaftCore } from './core.ts';
 import { entryBytes } from './log.ts';
-import { type Image, type LogStore, LogStoreError } from './log-store.ts';
+import { type LogStore, LogStoreError, type Snapshot } from './log-store.ts';
 import type { Behind } from './messages.ts';
 import type { Checkpoint, Entry, NodeId, StateMachine } from './types.ts';
 
 /** One snapshot chunk, as sent over the wire. */
-export interface ImagePart extends Image {
+export interface SnapshotChunk extends Snapshot {
   readonly chunk: Uint8Array;
 }
 
 /** Resolves to null if the member does not have that chunk. A null `index` selects its newest snapshot. */
-export type FetchPart = (from: NodeId, index: number | null, number: number) => Promise<ImagePart | null>;
+export type FetchChunk = (
+  from: NodeId,
+  index: number | null,
+  number: number,
+) => Promise<SnapshotChunk | null>;
 
-export interface ImageOptions {
+export interface SnapshotOptions {
   /** Take a snapshot once this many entries have been applied since the last one. */
-  readonly imageEntries: number;
+  readonly snapshotEntries: number;
   /** Or once this many bytes have. In both cases, the entries must total at least half of the last snapshot's size. */
-  readonly imageBytes: number;
+  readonly snapshotBytes: number;
   /** How many entries before the snapshot's index stay in the log. */
-  readonly keptEntries: number;
+  readonly trailingEntries: number;
 }
 
-export interface ImageDependencies {
+export interface SnapshotterDependencies {
   readonly store: Pick<LogStore, 'writeChunk' | 'readChunk' | 'begin'>;
   readonly machine: Pick<StateMachine<unknown>, 'snapshot' | 'restore'>;
-  readonly fetchPart: FetchPart;
+  readonly fetchChunk: FetchChunk;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 const DISK_MS = 20;
 /** Delay before restarting a download whose chunk was unavailable. */
-const AGAIN_MS = 500;
-const TRIES = 10;
+const RETRY_DELAY_MS = 500;
+const MAX_ATTEMPTS = 10;
 const FAILED_MS = 2_000;
 
-export class Images {
-  readonly #options: ImageOptions;
-  readonly #deps: ImageDependencies;
-  #newest: Image | null = null;
+export class Snapshotter {
+  readonly #options: SnapshotOptions;
+  readonly #deps: SnapshotterDependencies;
+  #newest: Snapshot | null = null;
   #entries = 0;
   #bytes = 0;
   #work: Promise<unknown> | null = null;
-  #life = new AbortController();
+  #abort = new AbortController();
 
-  constructor(options: ImageOptions, dependencies: ImageDependencies) {
+  constructor(options: SnapshotOptions, dependencies: SnapshotterDependencies) {
     this.#options = options;
     this.#deps = dependencies;
   }
 
   /** Loads the stored snapshot into the state machine. @throws LogStoreError DAMAGED */
-  async restore(image: Image | null): Promise<void> {
-    this.#newest = image;
+  async restore(snapshot: Snapshot | null): Promise<void> {
+    this.#newest = snapshot;
     this.#entries = this.#bytes = 0;
-    if (image === null) return;
-    const restoration = this.#deps.machine.restore(image.at.index);
+    if (snapshot === null) return;
+    const restoration = this.#deps.machine.restore(snapshot.at.index);
     const fault = (what: string, cause?: unknown): LogStoreError =>
       new LogStoreError('DAMAGED', `the log's snapshot ${what}`, { cause });
-    for (let number = 0; number < image.chunks; number += 1) {
-      const chunk = await this.#deps.store.readChunk(image.at.index, number);
+    for (let number = 0; number < snapshot.chunks; number += 1) {
+      const chunk = await this.#deps.store.readChunk(snapshot.at.index, number);
       if (chunk === null) throw fault('is incomplete');
       try {
         restoration.take(chunk);
@@ -83,48 +87,48 @@ export class Images {
 
   /** Whether it is time to take a snapshot. */
   get isDue(): boolean {
-    const { imageEntries, imageBytes } = this.#options;
-    const isLong = this.#entries >= imageEntries || this.#bytes >= imageBytes;
-    return isLong && this.#work === null && 2 * this.#bytes >= (this.#newest?.bytes ?? 0);
+    const { snapshotEntries, snapshotBytes } = this.#options;
+    const isLogLong = this.#entries >= snapshotEntries || this.#bytes >= snapshotBytes;
+    return isLogLong && this.#work === null && 2 * this.#bytes >= (this.#newest?.bytes ?? 0);
   }
 
   /** Snapshots the current state and compacts the log on disk. Resolves to the log's new base; null if aborted. */
-  make(core: RaftCore): Promise<Checkpoint | null> {
+  create(core: RaftCore): Promise<Checkpoint | null> {
     this.#entries = this.#bytes = 0;
     const at = core.checkpointAt(core.status().appliedIndex);
-    return this.#working(this.#make(core, at, this.#deps.machine.snapshot(), this.#life.signal));
+    return this.#track(this.#create(core, at, this.#deps.machine.snapshot(), this.#abort.signal));
   }
 
   /** Downloads a snapshot that covers `behind.index` into the store, without activating it; null if it cannot now. */
-  async bring({ leader, index }: Behind): Promise<Image | null> {
+  async download({ leader, index }: Behind): Promise<Snapshot | null> {
     if (this.#work !== null) return null;
     const { clock, logger } = this.#deps;
-    const { signal } = this.#life;
-    const bringing = this.#bring(leader, index, signal).catch(async (err: unknown) => {
+    const { signal } = this.#abort;
+    const downloading = this.#download(leader, index, signal).catch(async (err: unknown) => {
       logger.warn({ err, peer: leader }, 'the snapshot of another member could not be installed');
       // Back off, because every heartbeat triggers another attempt.
       await pause(clock, FAILED_MS, signal);
       return null;
     });
-    return this.#working(bringing);
+    return this.#track(downloading);
   }
 
   /** Reads one chunk for another member. */
-  async part(index: number | null, number: number): Promise<ImagePart | null> {
-    const image = this.#newest;
-    if (image === null || (index !== null && index !== image.at.index)) return null;
-    const chunk = await this.#deps.store.readChunk(image.at.index, number);
-    return chunk && { ...image, chunk };
+  async part(index: number | null, number: number): Promise<SnapshotChunk | null> {
+    const snapshot = this.#newest;
+    if (snapshot === null || (index !== null && index !== snapshot.at.index)) return null;
+    const chunk = await this.#deps.store.readChunk(snapshot.at.index, number);
+    return chunk && { ...snapshot, chunk };
   }
 
   /** Aborts the work in progress and waits for it to end. */
   async rest(): Promise<void> {
-    this.#life.abort();
+    this.#abort.abort();
     await this.#work?.catch(() => undefined);
-    this.#life = new AbortController();
+    this.#abort = new AbortController();
   }
 
-  async #working<T>(work: Promise<T>): Promise<T> {
+  async #track<T>(work: Promise<T>): Promise<T> {
     this.#work = work;
     try {
       return await work;
@@ -133,7 +137,7 @@ export class Images {
     }
   }
 
-  async #make(
+  async #create(
     core: RaftCore,
     at: Checkpoint,
     state: Iterable<Uint8Array>,
@@ -151,38 +155,38 @@ export class Images {
     // A leader applies entries once a majority has them, possibly before they are on its own disk.
     while (core.durableIndex < at.index && !signal.aborted) await pause(clock, DISK_MS, signal);
     if (signal.aborted) return null;
-    const base = core.checkpointAt(Math.max(core.log.baseIndex, at.index - this.#options.keptEntries));
-    const image: Image = { at, chunks, bytes };
-    await store.begin({ image, base, hardState: null });
-    this.#newest = image;
+    const base = core.checkpointAt(Math.max(core.log.baseIndex, at.index - this.#options.trailingEntries));
+    const snapshot: Snapshot = { at, chunks, bytes };
+    await store.begin({ image: snapshot, base, hardState: null });
+    this.#newest = snapshot;
     const ms = Math.round(clock.monotonicMs() - started);
     logger.info({ index: at.index, begins: base.index, bytes, ms }, 'log compacted');
     return base;
   }
 
-  async #bring(leader: NodeId, after: number, signal: AbortSignal): Promise<Image | null> {
-    const { store, machine, fetchPart, clock, logger } = this.#deps;
+  async #download(leader: NodeId, after: number, signal: AbortSignal): Promise<Snapshot | null> {
+    const { store, machine, fetchChunk, clock, logger } = this.#deps;
     // Parse each chunk in a trial restore, so that invalid data never reaches the store.
     let trial = machine.restore(after);
-    let image: ImagePart | null = null;
+    let snapshot: SnapshotChunk | null = null;
     let tries = 0;
-    for (let number = 0; image === null || number < image.chunks; ) {
-      const part = await fetchPart(leader, image?.at.index ?? null, number);
+    for (let number = 0; snapshot === null || number < snapshot.chunks; ) {
+      const part = await fetchChunk(leader, snapshot?.at.index ?? null, number);
       if (signal.aborted) return null;
       if (part === null || part.at.index < after) {
         // The leader may have replaced this snapshot with a newer one, so start over.
-        [image, number, trial] = [null, 0, machine.restore(after)];
-        if (++tries > TRIES) return null;
-        await pause(clock, AGAIN_MS, signal);
+        [snapshot, number, trial] = [null, 0, machine.restore(after)];
+        if (++tries > MAX_ATTEMPTS) return null;
+        await pause(clock, RETRY_DELAY_MS, signal);
         continue;
       }
       trial.take(part.chunk);
       await store.writeChunk(part.at.index, number, part.chunk);
-      image = part;
+      snapshot = part;
       number += 1;
     }
-    if (image === null) return null;
-    const { at, chunks, bytes } = image;
+    if (snapshot === null) return null;
+    const { at, chunks, bytes } = snapshot;
     logger.info({ peer: leader, index: at.index, bytes }, 'snapshot installed from another member');
     return { at, chunks, bytes };
   }

@@ -30,25 +30,25 @@ import { STREAM_PROTOCOL } from '../../protocols/stream/index.ts';
 import { ByteBudget } from '../../protocols/wire/budget.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
+import { AuthFailureThrottle } from './auth-failure-throttle.ts';
 import type { ConnectionWatch } from './connection-watch.ts';
+import type { DuplicatePeerDetector } from './duplicate-peer-detector.ts';
 import type { Gate } from './gate.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { RaftLinks } from './raft-links.ts';
 import { sourceOf } from './source.ts';
-import { tokensOnly } from './strangers.ts';
-import type { TwinWatch } from './twin-watch.ts';
 import type { MeshDoor, MeshHandlers } from './types.ts';
-import { WrongProofs } from './wrong-proofs.ts';
+import { tokensOnly } from './unauthenticated-requests.ts';
 
 /** Maximum bytes of incomplete requests buffered for one member. Fits ten reports of the maximum size. */
 const UNFINISHED_BYTES = 64 * 1024 * 1024;
 
-export interface ServingOptions {
+export interface ProtocolServerOptions {
   readonly self: NodeId;
 }
 
-export interface ServingDependencies {
+export interface ProtocolServerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shelf: BlobShelf;
@@ -56,33 +56,33 @@ export interface ServingDependencies {
   readonly gate: Gate;
   readonly links: RaftLinks;
   readonly watch: ConnectionWatch;
-  readonly twins: Pick<TwinWatch, 'admits' | 'isShut'>;
+  readonly duplicates: Pick<DuplicatePeerDetector, 'admits' | 'isBlocked'>;
   readonly handlers: MeshHandlers;
   readonly door: MeshDoor;
   /**
    * Called when a non-member has proved a token and requests to join. Returns a function to call after the response.
    */
-  readonly onProved: (connection: Connection) => () => void;
+  readonly onAuthenticated: (connection: Connection) => () => void;
 }
 
 type Serve = (stream: Stream, from: NodeId, connection: Connection) => Promise<void>;
 
-export class Serving {
-  readonly #options: ServingOptions;
-  readonly #deps: ServingDependencies;
-  readonly #wrongProofs: WrongProofs;
+export class ProtocolServer {
+  readonly #options: ProtocolServerOptions;
+  readonly #deps: ProtocolServerDependencies;
+  readonly #authFailures: AuthFailureThrottle;
   readonly #budgets = new Map<NodeId, ByteBudget>();
 
-  constructor(options: ServingOptions, dependencies: ServingDependencies) {
+  constructor(options: ProtocolServerOptions, dependencies: ProtocolServerDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#wrongProofs = new WrongProofs(dependencies);
+    this.#authFailures = new AuthFailureThrottle(dependencies);
   }
 
   async register(host: Libp2p): Promise<void> {
     const { clock: timers, shelf, handlers } = this.#deps;
     const member = (serve: Serve) => this.#membersOnly(serve);
-    const anyone = (serve: Serve) => this.#anyone(serve);
+    const anyone = (serve: Serve) => this.#public(serve);
     const protocols: [string, StreamHandler, StreamHandlerOptions][] = [
       [CONTROL_PROTOCOL, member((...opened) => this.#control(...opened)), STREAM_LIMITS.control],
       [INVOKE_PROTOCOL, member((...opened) => this.#invoke(serveInvocations, ...opened)), STREAM_LIMITS.link],
@@ -105,20 +105,20 @@ export class Serving {
   }
 
   #membersOnly(serve: Serve): StreamHandler {
-    const { table, twins } = this.#deps;
-    const open = this.#anyone(async (stream, from, connection) => {
-      if (!(await twins.admits(connection))) throw new Error('duplicate peer id');
+    const { table, duplicates } = this.#deps;
+    const open = this.#public(async (stream, from, connection) => {
+      if (!(await duplicates.admits(connection))) throw new Error('duplicate peer id');
       await serve(stream, from, connection);
     });
     return (stream, connection) => {
       const from = connection.remotePeer.toString();
       if (!table.isMember(from)) return stream.abort(new Error('the peer is not a member'));
-      table.heard(from);
+      table.recordActivity(from);
       return open(stream, connection);
     };
   }
 
-  #anyone(serve: Serve): StreamHandler {
+  #public(serve: Serve): StreamHandler {
     return async (stream, connection) => {
       const from = connection.remotePeer.toString();
       try {
@@ -133,8 +133,8 @@ export class Serving {
   #control(stream: Stream, from: NodeId, connection: Connection): Promise<void> {
     const { clock: timers, handlers, logger } = this.#deps;
     const onRequest = async (request: ControlRequest): Promise<ControlResponse> => {
-      if (!this.#isHeeded(from, connection)) throw new Error('the peer is no longer a member');
-      this.#deps.table.heard(from);
+      if (!this.#isAccepted(from, connection)) throw new Error('the peer is no longer a member');
+      this.#deps.table.recordActivity(from);
       try {
         return await handlers.onControl(from, request);
       } catch (error) {
@@ -157,7 +157,7 @@ export class Serving {
       soon: (task) => clock.soon(task),
       budget: this.#budgetOf(from),
       onCall: (taskId, call) => {
-        if (!this.#isHeeded(from, connection)) throw new Error('the peer is no longer a member');
+        if (!this.#isAccepted(from, connection)) throw new Error('the peer is no longer a member');
         return handlers.onInvoke(taskId, call);
       },
     });
@@ -178,16 +178,16 @@ export class Serving {
   /**
    * Checked per message, because a stream stays open briefly after its peer was removed or rejected as a duplicate.
    */
-  #isHeeded(from: NodeId, connection: Connection): boolean {
-    const { table, twins } = this.#deps;
-    return table.isMember(from) && !twins.isShut(connection);
+  #isAccepted(from: NodeId, connection: Connection): boolean {
+    const { table, duplicates } = this.#deps;
+    return table.isMember(from) && !duplicates.isBlocked(connection);
   }
 
   #link(stream: Stream, from: NodeId, connection: Connection): Promise<void> {
     const { table, handlers, links, logger, watch } = this.#deps;
     return serveLink(stream, {
       onFrame: (payload) => {
-        if (!this.#isHeeded(from, connection)) return;
+        if (!this.#isAccepted(from, connection)) return;
         try {
           handlers.onRaftFrame(from, payload);
         } catch (error) {
@@ -196,16 +196,16 @@ export class Serving {
       },
       onPing: (token) => links.send(from, FrameKind.PONG, token),
       onPong: (token) => watch.ponged(from, token),
-      onBytes: () => table.heard(from),
+      onBytes: () => table.recordActivity(from),
     });
   }
 
   async #join(stream: Stream, peer: NodeId, connection: Connection): Promise<void> {
-    const { clock: timers, door, handlers, logger, onProved } = this.#deps;
+    const { clock: timers, door, handlers, logger, onAuthenticated } = this.#deps;
     let end = (): void => {};
-    const judge = (right: boolean) => {
-      if (right) end = onProved(connection);
-      return this.#judgeToken(right, connection);
+    const checkProof = (isCorrect: boolean) => {
+      if (isCorrect) end = onAuthenticated(connection);
+      return this.#checkProof(isCorrect, connection);
     };
     const onRequest = (request: JoinRequest, proof: ShownProof | null) => {
       logger.info({ peer, request: request.type }, 'join request proved');
@@ -213,8 +213,13 @@ export class Serving {
     };
     try {
       const { self } = this.#options;
-      const options = { self, peer, credential: door.credential, lookUp: tokensOnly(door, peer) };
-      await serveJoin(stream, options, { timers, judge, onRequest });
+      const options = {
+        self,
+        peer,
+        credential: door.credential,
+        lookUp: tokensOnly(door, peer),
+      };
+      await serveJoin(stream, options, { timers, judge: checkProof, onRequest });
     } finally {
       end();
     }
@@ -222,11 +227,11 @@ export class Serving {
 
   #inspect(stream: Stream, peer: NodeId, connection: Connection): Promise<void> {
     const { clock: timers, handlers, table } = this.#deps;
-    const judge = (right: boolean) => this.#judgeToken(right, connection);
+    const checkProof = (isCorrect: boolean) => this.#checkProof(isCorrect, connection);
     const view = () => handlers.onInspect();
     const lookUp = (bearer: Bearer) => this.#inspector(bearer, peer);
     const options = { ...this.#options, lookUp, peer, peerIsMember: table.isMember(peer) };
-    return serveInspection(stream, options, { timers, judge, view });
+    return serveInspection(stream, options, { timers, judge: checkProof, view });
   }
 
   /** Looks up an inspect client's credential: a join token, or the key of a member or of this node itself. */
@@ -239,14 +244,14 @@ export class Serving {
   }
 
   /** Returns null for a correct proof. A wrong proof is rejected after a delay. */
-  async #judgeToken(right: boolean, connection: Connection): Promise<ProofRefusal | null> {
+  async #checkProof(isCorrect: boolean, connection: Connection): Promise<ProofRefusal | null> {
     const { gate } = this.#deps;
     const peer = connection.remotePeer.toString();
-    if (right) {
-      gate.welcome(peer);
+    if (isCorrect) {
+      gate.liftLimits(peer);
       return null;
     }
-    await this.#wrongProofs.record(peer, sourceOf(connection));
+    await this.#authFailures.record(peer, sourceOf(connection));
     return 'WRONG_TOKEN';
   }
 }

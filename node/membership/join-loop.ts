@@ -17,7 +17,7 @@ export interface MembershipFailure {
   readonly message: string;
 }
 
-export interface JoiningDependencies {
+export interface JoinLoopDependencies {
   readonly mesh: Pick<Mesh, 'join'>;
   /** This node's row for the members table. */
   readonly self: () => NewMember;
@@ -36,15 +36,18 @@ export interface JoiningDependencies {
  * Whether a retry with the same token would fail too. WRONG_TOKEN is not final if the candidate may belong to another
  * cluster.
  */
-const isFinal = (code: string, { isStranger }: Candidate): boolean =>
-  isTokenFault(code) || (code === 'WRONG_TOKEN' && !isStranger) || code === 'NO_TOKEN' || code === 'REMOVED';
+const isFinal = (code: string, { mayBeForeign }: Candidate): boolean =>
+  isTokenFault(code) ||
+  (code === 'WRONG_TOKEN' && !mayBeForeign) ||
+  code === 'NO_TOKEN' ||
+  code === 'REMOVED';
 
-export class Joining {
-  readonly #deps: JoiningDependencies;
+export class JoinLoop {
+  readonly #deps: JoinLoopDependencies;
   #retry: Cancel | null = null;
   #stopped = false;
 
-  constructor(dependencies: JoiningDependencies) {
+  constructor(dependencies: JoinLoopDependencies) {
     this.#deps = dependencies;
   }
 
@@ -52,7 +55,7 @@ export class Joining {
   async once(failures = 0): Promise<Outcome<void, MembershipFailure>> {
     const { mesh, self, candidates, logger, random, onAdmitted } = this.#deps;
     const delayMs = spread(backOff(RETRY, failures), random);
-    let useless: MembershipFailure | null = null;
+    let lastFailure: MembershipFailure | null = null;
     const found = await candidates();
     if (found.length === 0) logger.warn({ retryInMs: delayMs }, 'no member to join through was found');
     for (const candidate of found) {
@@ -72,20 +75,22 @@ export class Joining {
       }
       const refusal = outcome.ok ? outcome.value.response : outcome.error;
       const reason = 'message' in refusal ? refusal.message : 'unexpected response';
-      if (candidate.isFound && 'code' in refusal && refusal.code === 'SELF') continue;
-      if ('code' in refusal && refusal.code === 'OUTDATED') useless = { code: 'OUTDATED', message: reason };
-      if ('code' in refusal && isFinal(refusal.code, candidate)) useless = { code: 'TOKEN', message: reason };
+      if (candidate.isDiscovered && 'code' in refusal && refusal.code === 'SELF') continue;
+      if ('code' in refusal && refusal.code === 'OUTDATED')
+        lastFailure = { code: 'OUTDATED', message: reason };
+      if ('code' in refusal && isFinal(refusal.code, candidate))
+        lastFailure = { code: 'TOKEN', message: reason };
       logger.warn({ target, reason, retryInMs: delayMs }, 'join failed');
     }
-    if (useless !== null) return fail(useless);
-    this.later(delayMs, failures + 1);
+    if (lastFailure !== null) return fail(lastFailure);
+    this.schedule(delayMs, failures + 1);
     return succeed(undefined);
   }
 
   /** Schedules an attempt, which runs only if this node still needs to join by then. */
-  later(afterMs: number, failures = 0): void {
+  schedule(afterMs: number, failures = 0): void {
     this.#retry?.();
-    this.#retry = this.#deps.clock.after(afterMs, () => void this.#again(failures));
+    this.#retry = this.#deps.clock.after(afterMs, () => void this.#retryIfNeeded(failures));
   }
 
   stop(): void {
@@ -93,14 +98,14 @@ export class Joining {
     this.#retry?.();
   }
 
-  async #again(failures: number): Promise<void> {
+  async #retryIfNeeded(failures: number): Promise<void> {
     if (this.#stopped || !this.#deps.isNeeded()) return;
     try {
       const outcome = await this.once(failures);
       if (!outcome.ok) this.#deps.logger.error({ reason: outcome.error.message }, 'join refused');
     } catch (error) {
       this.#deps.logger.error({ err: error }, 'the cluster identity could not be stored');
-      this.later(RETRY.longestMs, failures);
+      this.schedule(RETRY.longestMs, failures);
     }
   }
 }

@@ -8,7 +8,7 @@ import type { NodeId } from './types.ts';
  * `says` completes "NAME …". Correct members can briefly cause the violations with severity `warn`, while a new leader
  * or a membership change propagates.
  */
-export const OBJECTIONS = {
+export const VIOLATIONS = {
   'not-a-voter': { severity: 'warn', says: 'acts as a voter, but this node does not know it as one' },
   malformed: {
     severity: 'warn',
@@ -32,15 +32,15 @@ export const OBJECTIONS = {
   },
   'absurd-term': { severity: 'error', says: 'claims an implausibly high term' },
 } as const;
-export type Objection = keyof typeof OBJECTIONS;
+export type Objection = keyof typeof VIOLATIONS;
 
 /** A dropped message. */
-export interface Refused {
+export interface DroppedMessage {
   readonly peer: NodeId;
-  readonly objection: Objection;
+  readonly violation: Objection;
 }
 
-export interface PeerObjection extends Refused {
+export interface PeerViolation extends DroppedMessage {
   /** Frames dropped for this reason since startup. */
   readonly count: number;
   /** Monotonic time. */
@@ -48,30 +48,30 @@ export interface PeerObjection extends Refused {
 }
 
 /** Minimum interval between reports of the same violation, because a peer can send many per second. */
-const TELL_MS = 60_000;
+const REPORT_INTERVAL_MS = 60_000;
 /** Limit on tracked (peer, objection) pairs. The number of members is bounded, and so is this. */
-const MOST_KEPT = 1024;
+const MAX_RECORDS = 1024;
 
-interface Kept extends PeerObjection {
-  readonly toldAtMs: number;
+interface ViolationRecord extends PeerViolation {
+  readonly reportedAtMs: number;
 }
 
-export class ObjectionBook {
-  readonly #kept = new Map<string, Kept>();
+export class ProtocolViolations {
+  readonly #records = new Map<string, ViolationRecord>();
 
   /** Counts a violation. Returns the total for this peer and kind if it is due to be reported; otherwise null. */
-  note(peer: NodeId, objection: Objection, nowMs: number): number | null {
-    const key = `${objection} ${peer}`;
-    const before = this.#kept.get(key);
-    if (before === undefined && this.#kept.size >= MOST_KEPT) return null;
+  record(peer: NodeId, violation: Objection, nowMs: number): number | null {
+    const key = `${violation} ${peer}`;
+    const before = this.#records.get(key);
+    if (before === undefined && this.#records.size >= MAX_RECORDS) return null;
     const count = (before?.count ?? 0) + 1;
-    const isTold = before === undefined || nowMs - before.toldAtMs >= TELL_MS;
-    const toldAtMs = isTold ? nowMs : before.toldAtMs;
-    this.#kept.set(key, { peer, objection, count, lastAtMs: nowMs, toldAtMs });
-    return isTold ? count : null;
+    const shouldReport = before === undefined || nowMs - before.reportedAtMs >= REPORT_INTERVAL_MS;
+    const reportedAtMs = shouldReport ? nowMs : before.reportedAtMs;
+    this.#records.set(key, { peer, violation, count, lastAtMs: nowMs, reportedAtMs });
+    return shouldReport ? count : null;
   }
 
-  list(): readonly PeerObjection[] {
-    return [...this.#kept.values()];
+  list(): readonly PeerViolation[] {
+    return [...this.#records.values()];
   }
 }

@@ -3,14 +3,14 @@
  * are taken, it evicts the oldest occupant of the source that has the most. A source that takes or holds many slots
  * therefore evicts only its own occupants and cannot lock others out.
  */
-export class FairRoom<T> {
-  readonly #places: number;
+export class ConnectionLimiter<T> {
+  readonly #capacity: number;
   /** Occupants by source, in order of arrival. */
   readonly #occupants = new Map<string, Set<T>>();
   #count = 0;
 
   constructor(places: number) {
-    this.#places = places;
+    this.#capacity = places;
   }
 
   get size(): number {
@@ -19,12 +19,12 @@ export class FairRoom<T> {
 
   /** Adds an occupant. Returns the evicted occupant, or null if a slot was free. */
   enter(source: string, occupant: T): T | null {
-    const those = this.#occupants.get(source) ?? new Set();
-    if (those.has(occupant)) return null;
-    those.add(occupant);
-    this.#occupants.set(source, those);
+    const ofSource = this.#occupants.get(source) ?? new Set();
+    if (ofSource.has(occupant)) return null;
+    ofSource.add(occupant);
+    this.#occupants.set(source, ofSource);
     this.#count += 1;
-    if (this.#count <= this.#places) return null;
+    if (this.#count <= this.#capacity) return null;
     const [most, rival] = this.#largest(source);
     const [longest] = rival;
     if (longest === undefined) return null;
@@ -33,18 +33,19 @@ export class FairRoom<T> {
   }
 
   leave(source: string, occupant: T): void {
-    const those = this.#occupants.get(source);
-    if (those?.delete(occupant) !== true) return;
+    const ofSource = this.#occupants.get(source);
+    if (ofSource?.delete(occupant) !== true) return;
     this.#count -= 1;
-    if (those.size === 0) this.#occupants.delete(source);
+    if (ofSource.size === 0) this.#occupants.delete(source);
   }
 
   /** The source with the most occupants. Ties go against other sources, so that the newcomer is not evicted. */
   #largest(source: string): [string, ReadonlySet<T>] {
     let found: [string, ReadonlySet<T>] = [source, this.#occupants.get(source) ?? new Set()];
-    for (const [other, those] of this.#occupants) {
-      const isLarger = those.size > found[1].size || (those.size === found[1].size && found[0] === source);
-      if (isLarger) found = [other, those];
+    for (const [other, ofSource] of this.#occupants) {
+      const isLarger =
+        ofSource.size > found[1].size || (ofSource.size === found[1].size && found[0] === source);
+      if (isLarger) found = [other, ofSource];
     }
     return found;
   }

@@ -3,9 +3,9 @@ import type { CacheUse, CounterSummary } from '../../../protocols/schema/run.ts'
 import type { DomainCounters } from '../resctrl/occupancy.ts';
 
 /** Counters are read a few milliseconds before the clock, so a rate over a shorter time can be far too high. */
-const LEAST_SECONDS = 1;
+const MIN_SECONDS = 1;
 
-export class CounterTrail {
+export class CounterHistory {
   readonly #occupancy = new Summary();
   readonly #total = new Rate();
   readonly #local = new Rate();
@@ -33,7 +33,7 @@ export class CounterTrail {
   /** Mean memory traffic in bytes per second; 0 until enough time has been sampled. */
   get bandwidth(): number {
     const { summary } = this.#total;
-    return summary.weight < LEAST_SECONDS ? 0 : (summary.value()?.mean ?? 0);
+    return summary.weight < MIN_SECONDS ? 0 : (summary.value()?.mean ?? 0);
   }
 
   summary(): CacheUse {

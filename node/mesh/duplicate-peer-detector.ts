@@ -7,24 +7,24 @@ import type { Connection } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { type PeerTable, remoteAddress } from './peer-table.ts';
-import { isOlder, judge, type Start } from './starts.ts';
+import { compareStarts, isOlder, type ProcessStart } from './process-start.ts';
 
 /** Maximum number of rejected starts remembered per member. */
 const MAX_REFUSED = 16;
 /** Timeout for the identify response on a new connection. */
-const FIRST_ANSWER_MS = 5_000;
+const FIRST_RESPONSE_MS = 5_000;
 /** Timeout for the repeated request. A restarted member waits this long if its old connection still appears open. */
-const ANSWER_MS = 2_000;
+const RESPONSE_MS = 2_000;
 
 /** What a process reports about itself through identify. */
-export interface Told {
-  readonly start: Start;
+export interface ProcessReport {
+  readonly start: ProcessStart;
   /** Its listen addresses. */
   readonly addresses: readonly string[];
 }
 
 /** Two processes that were alive at the same time with one peer id. */
-export interface Twins {
+export interface DuplicatePeer {
   readonly id: NodeId;
   readonly kept: string;
   readonly refused: string;
@@ -32,35 +32,35 @@ export interface Twins {
   readonly lastAtMs: number;
 }
 
-export interface TwinWatchDependencies {
+export interface DuplicatePeerDetectorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly table: Pick<PeerTable, 'get' | 'isMember'>;
   /** Sends an identify request. Returns null if no start record arrives in time. Never rejects. */
-  readonly ask: (connection: Connection, limitMs: number) => Promise<Told | null>;
+  readonly requestReport: (connection: Connection, limitMs: number) => Promise<ProcessReport | null>;
   /** Sends the rejected process the addresses of the accepted one. Never rejects. */
-  readonly tell: (connection: Connection, addresses: readonly string[]) => Promise<void>;
+  readonly notify: (connection: Connection, addresses: readonly string[]) => Promise<void>;
   /** Called when duplicates are found. Earlier messages from this member may have come from either process. */
-  readonly onTwins: (id: NodeId) => void;
+  readonly onDuplicate: (id: NodeId) => void;
 }
 
-export class TwinWatch {
-  readonly #deps: TwinWatchDependencies;
-  readonly #told = new WeakMap<Connection, Told>();
+export class DuplicatePeerDetector {
+  readonly #deps: DuplicatePeerDetectorDependencies;
+  readonly #reports = new WeakMap<Connection, ProcessReport>();
   readonly #verdicts = new WeakMap<Connection, Promise<void>>();
-  readonly #shut = new WeakSet<Connection>();
+  readonly #blocked = new WeakSet<Connection>();
   /**
    * Maps a member and a rejected nonce to the process that was accepted instead. A rejected process stays rejected,
    * because it has missed entries that the member's log should contain.
    */
-  readonly #refused = new Map<NodeId, Map<string, Told>>();
-  readonly #seen = new Map<NodeId, Twins>();
+  readonly #refused = new Map<NodeId, Map<string, ProcessReport>>();
+  readonly #seen = new Map<NodeId, DuplicatePeer>();
 
-  constructor(dependencies: TwinWatchDependencies) {
+  constructor(dependencies: DuplicatePeerDetectorDependencies) {
     this.#deps = dependencies;
   }
 
-  seen(): readonly Twins[] {
+  seen(): readonly DuplicatePeer[] {
     return [...this.#seen.values()];
   }
 
@@ -78,8 +78,8 @@ export class TwinWatch {
     this.#seen.delete(id);
   }
 
-  isShut(connection: Connection): boolean {
-    return this.#shut.has(connection);
+  isBlocked(connection: Connection): boolean {
+    return this.#blocked.has(connection);
   }
 
   /** Whether to accept traffic on a member's connection. Waits for the verdict if a duplicate is possible. */
@@ -89,43 +89,43 @@ export class TwinWatch {
     const isAlone = open.every((other) => other.connection === connection);
     // A stream can arrive before the open event of its connection.
     if (!isAlone || this.#refused.has(id)) await (this.#verdicts.get(connection) ?? this.examine(connection));
-    return !this.#shut.has(connection);
+    return !this.#blocked.has(connection);
   }
 
   async #examine(connection: Connection): Promise<void> {
-    const { ask, table } = this.#deps;
+    const { requestReport, table } = this.#deps;
     const id = connection.remotePeer.toString();
-    const told = await ask(connection, FIRST_ANSWER_MS);
-    if (told === null) return;
-    this.#told.set(connection, told);
+    const report = await requestReport(connection, FIRST_RESPONSE_MS);
+    if (report === null) return;
+    this.#reports.set(connection, report);
     if (!table.isMember(id)) return;
-    const kept = this.#refused.get(id)?.get(told.start.nonce);
-    if (kept !== undefined) return this.#refuse(id, told, kept);
+    const kept = this.#refused.get(id)?.get(report.start.nonce);
+    if (kept !== undefined) return this.#refuse(id, report, kept);
     // Compare only with connections that responded before this one. A repeated response from a later one would prove
     // nothing.
     const earlier = (table.get(id)?.connections ?? []).flatMap(({ connection: other }) => {
-      const before = this.#told.get(other);
-      return before === undefined || this.#shut.has(other) ? [] : { other, before };
+      const before = this.#reports.get(other);
+      return before === undefined || this.#blocked.has(other) ? [] : { other, before };
     });
     for (const { other, before } of earlier) {
-      if (before.start.nonce === told.start.nonce) continue;
-      const again = await ask(other, ANSWER_MS);
-      const verdict = judge(before.start, told.start, again?.start ?? null);
+      if (before.start.nonce === report.start.nonce) continue;
+      const again = await requestReport(other, RESPONSE_MS);
+      const verdict = compareStarts(before.start, report.start, again?.start ?? null);
       if (verdict === 'restarted') other.abort(new Error('the peer has restarted'));
       if (verdict !== 'twins') continue;
-      if (isOlder(before.start, told.start)) return this.#refuse(id, told, before);
-      this.#refuse(id, before, told);
+      if (isOlder(before.start, report.start)) return this.#refuse(id, report, before);
+      this.#refuse(id, before, report);
     }
   }
 
-  #refuse(id: NodeId, refused: Told, kept: Told): void {
-    const { clock, logger, onTwins, table, tell } = this.#deps;
-    const starts = this.#refused.get(id) ?? new Map<string, Told>();
+  #refuse(id: NodeId, refused: ProcessReport, kept: ProcessReport): void {
+    const { clock, logger, onDuplicate, table, notify } = this.#deps;
+    const starts = this.#refused.get(id) ?? new Map<string, ProcessReport>();
     this.#refused.set(id, starts.set(refused.start.nonce, kept));
     const [oldest] = starts.keys();
     if (starts.size > MAX_REFUSED && oldest !== undefined) starts.delete(oldest);
     const open = (table.get(id)?.connections ?? []).map(({ connection }) => connection);
-    const addressOf = (told: Told): string => whereIs(told, open, this.#told);
+    const addressOf = (report: ProcessReport): string => addressOfProcess(report, open, this.#reports);
     const twins = { id, kept: addressOf(kept), refused: addressOf(refused), lastAtMs: clock.monotonicMs() };
     this.#seen.set(id, twins);
     logger.error(
@@ -133,22 +133,22 @@ export class TwinWatch {
       'two processes use the peer id of one member',
     );
     for (const connection of open) {
-      const isRefused = this.#told.get(connection)?.start.nonce === refused.start.nonce;
-      if (!isRefused || this.#shut.has(connection)) continue;
-      this.#shut.add(connection);
-      void tell(connection, kept.addresses).then(() => connection.abort(new Error('duplicate peer id')));
+      const isRefused = this.#reports.get(connection)?.start.nonce === refused.start.nonce;
+      if (!isRefused || this.#blocked.has(connection)) continue;
+      this.#blocked.add(connection);
+      void notify(connection, kept.addresses).then(() => connection.abort(new Error('duplicate peer id')));
     }
-    onTwins(id);
+    onDuplicate(id);
   }
 }
 
 /** The reported address whose host matches the connection's remote host, or else the connection's remote address. */
-function whereIs(
-  { start, addresses }: Told,
+function addressOfProcess(
+  { start, addresses }: ProcessReport,
   open: readonly Connection[],
-  told: WeakMap<Connection, Told>,
+  report: WeakMap<Connection, ProcessReport>,
 ): string {
-  const connection = open.find((each) => told.get(each)?.start.nonce === start.nonce) ?? null;
+  const connection = open.find((each) => report.get(each)?.start.nonce === start.nonce) ?? null;
   const remote = remoteAddress(connection);
   const hostOf = (address: string | null): string | undefined => address?.split('/')[2];
   const seen = addresses.find((address) => hostOf(address) === hostOf(remote));

@@ -1,7 +1,7 @@
 /** Describes a run's slowdown estimate, for the CLI and the dashboard. Pure. */
 
-import type { RunDetail } from '../../client/index.ts';
-import { formatSeconds } from '../lib/format.ts';
+import type { RunDetail } from '../../../client/index.ts';
+import { formatSeconds } from '../../lib/format.ts';
 
 export function describeReceipt(receipt: NonNullable<RunDetail['receipt']>): {
   readonly alone: string;

@@ -19,8 +19,15 @@ import { parseTarget } from '../net/addresses.ts';
 import type { DialRules } from '../net/dial-rules.ts';
 import { systemClock } from '../os/adapters.ts';
 import { dialable } from './dialable.ts';
-import { asDialFailure, asJoinFailure, asRefusal, banned, forbidden, notOurs } from './failures.ts';
-import { createDialler, STRANGER_DIAL_LIMIT_MS } from './libp2p-settings.ts';
+import {
+  asDialFailure,
+  asJoinFailure,
+  asRefusal,
+  banned,
+  forbidden,
+  rejectedKeyMessage,
+} from './failures.ts';
+import { createDialler, JOIN_DIAL_TIMEOUT_MS } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
 import type { JoinFailure, JoinOutcome, MeshDoor } from './types.ts';
 
@@ -37,25 +44,25 @@ interface Dialler {
 export async function joinThrough(
   target: string,
   request: JoinRequest,
-  door: MeshDoor,
+  authenticator: MeshDoor,
   dialler: Dialler,
 ): Promise<Outcome<JoinOutcome, JoinFailure>> {
-  const asked = await ask(target, JOIN_PROTOCOL, dialler, (stream, ids) =>
+  const response = await requestOnce(target, JOIN_PROTOCOL, dialler, (stream, ids) =>
     requestJoin(
       stream,
       request,
-      { credential: door.credential, lookUp: tokensOnly(door, ids.peer), ...ids },
+      { credential: authenticator.credential, lookUp: tokensOnly(authenticator, ids.peer), ...ids },
       { timers: dialler.clock },
     ),
   );
-  return asked.ok ? succeed({ peer: asked.value.peer, ...asked.value.answer }) : asked;
+  return response.ok ? succeed({ peer: response.value.peer, ...response.value.answer }) : response;
 }
 
 /** A lookup that accepts only join tokens. Joining and invited nodes cannot authenticate with a node key. */
 export const tokensOnly =
-  (door: MeshDoor, peer: NodeId): LookUp =>
+  (authenticator: MeshDoor, peer: NodeId): LookUp =>
   ({ type, id }) =>
-    type === 'token' ? door.known(id, peer) : null;
+    type === 'token' ? authenticator.known(id, peer) : null;
 
 /**
  * Requests a node's view of itself, for `fsched inspect`. Needs no local daemon and uses a temporary peer id. The view
@@ -69,23 +76,26 @@ export async function inspectPeer(
   const host = await createDialler(await generateKeyPair('Ed25519'));
   await host.start();
   try {
-    const asked = await ask(target, INSPECT_PROTOCOL, { host, clock, rules: null }, (stream, ids) =>
-      requestInspection(stream, { credential, ...ids }, { timers: clock }),
+    const response = await requestOnce(
+      target,
+      INSPECT_PROTOCOL,
+      { host, clock, rules: null },
+      (stream, ids) => requestInspection(stream, { credential, ...ids }, { timers: clock }),
     );
-    if (!asked.ok && asked.error.code === 'WRONG_TOKEN' && credential.bearer.type === 'peer')
-      return fail({ ...asked.error, message: notOurs(target) });
-    return asked.ok ? succeed({ peer: asked.value.peer, view: asked.value.answer.view }) : asked;
+    if (!response.ok && response.error.code === 'WRONG_TOKEN' && credential.bearer.type === 'peer')
+      return fail({ ...response.error, message: rejectedKeyMessage(target) });
+    return response.ok ? succeed({ peer: response.value.peer, view: response.value.answer.view }) : response;
   } finally {
     await host.stop();
   }
 }
 
 /** `target` is HOST[:PORT] or a multiaddr. If it has no peer id, any peer at that address is accepted. */
-async function ask<T extends object>(
+async function requestOnce<T extends object>(
   target: string,
   protocol: string,
   { host, clock, rules, onBegin }: Dialler,
-  talk: (
+  exchange: (
     stream: Stream,
     ids: { readonly self: NodeId; readonly peer: NodeId },
   ) => Promise<T | { readonly refusal: ProofRefusal }>,
@@ -97,11 +107,11 @@ async function ask<T extends object>(
   const end = onBegin?.(connection);
   try {
     const stream = await openStream(connection, protocol, { clock });
-    const answer = await talk(stream, { self: host.peerId.toString(), peer });
+    const answer = await exchange(stream, { self: host.peerId.toString(), peer });
     if (!('refusal' in answer)) return succeed({ peer, answer });
     return fail({ ...asRefusal(target, answer.refusal), peer });
   } catch (cause) {
-    return fail(wasTurnedAway(connection, cause) ? banned(target) : asJoinFailure(target, cause));
+    return fail(wasRejectedByGate(connection, cause) ? banned(target) : asJoinFailure(target, cause));
   } finally {
     end?.();
   }
@@ -118,7 +128,7 @@ export async function dialTarget(
     rules === null ? [address.value] : await dialable(address.value, rules).catch((cause: Error) => cause);
   if (addresses instanceof Error) return fail(asDialFailure(target, addresses));
   if (addresses.length === 0) return fail(forbidden(target));
-  const dialled = await dial(host, addresses, clock, rules === null ? null : STRANGER_DIAL_LIMIT_MS);
+  const dialled = await dial(host, addresses, clock, rules === null ? null : JOIN_DIAL_TIMEOUT_MS);
   return dialled.ok ? dialled : fail(asDialFailure(target, dialled.error.cause));
 }
 
@@ -137,7 +147,7 @@ async function dial(
  * Whether the remote gate rejected this node because of too many connections, from this address or in total. Only the
  * gate closes a connection right after the Noise handshake, before a protocol is negotiated.
  */
-function wasTurnedAway(connection: Connection, cause: unknown): boolean {
+function wasRejectedByGate(connection: Connection, cause: unknown): boolean {
   const early =
     !(cause instanceof Error) || (cause.name !== 'WireError' && cause.name !== 'UnsupportedProtocolError');
   return early && connection.status !== 'open';

@@ -1,7 +1,7 @@
 /** Reads what `event-streams.ts` writes: for the command line and the dashboard. Pure. */
 
 import { createParser } from 'eventsource-parser';
-import type { Event } from '../../client/index.ts';
+import type { Event } from '../../../client/index.ts';
 
 /** Larger than any event that a node sends. A server that is not a node could send without end. */
 const MAX_PIECE = 1024 ** 2;

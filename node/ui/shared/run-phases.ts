@@ -1,5 +1,5 @@
 /** Splits the life of a run, from its submission to its recorded end, into phases. Pure. */
-import type { RunDetail } from '../../client/index.ts';
+import type { RunDetail } from '../../../client/index.ts';
 
 export interface Phase {
   readonly name: string;

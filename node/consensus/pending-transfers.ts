@@ -5,7 +5,7 @@ import type { Handover, NodeId, TransferFailure } from './types.ts';
 
 export type SettleTransfer = (outcome: Outcome<Handover, TransferFailure>) => void;
 
-export class TransferDesk {
+export class PendingTransfers {
   #waiting: { readonly to: NodeId; readonly term: number; readonly settle: SettleTransfer } | null = null;
 
   expect(to: NodeId, term: number, settle: SettleTransfer): void {
