@@ -191,7 +191,7 @@ export class FakeBackend implements RestBackend {
   /** Applying commands to this state produces events. */
   readonly log = stateWithTask();
   invoker = new FakeInvoker();
-  events: EventFeed = new EventLog({ keptEvents: 4 }, this.log);
+  events: EventFeed = new EventLog({ retainedEvents: 4 }, this.log);
 
   removed: string | null = null;
   leaving: string | null = null;
