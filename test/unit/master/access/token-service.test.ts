@@ -54,7 +54,8 @@ test('rotation revokes a token and issues one with the same rights and a full li
     const { id, createdAtMs, createdBy, expiresAtMs, ...rest } = next.token;
     assert.deepEqual([id, createdBy], [tokenId(next.text), 'somebody']);
     assert.equal(expiresAtMs, request.ttlMs === null ? null : clock.nowMs() + request.ttlMs);
-    assert.deepEqual({ ...old.token, ...rest }, { ...old.token, ...rest, name: request.name });
+    const { kind: _kind, ttlMs: _ttlMs, ...requested } = request;
+    assert.partialDeepStrictEqual(rest, requested);
     const table =
       request.kind === 'api' ? stateStore.tokens.api(old.token.id) : stateStore.tokens.join(old.token.id);
     assert.equal(table?.revokedAtMs, createdAtMs);
