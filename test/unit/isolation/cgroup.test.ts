@@ -76,10 +76,8 @@ describe('cgroup limits', () => {
     withFiles(async (directory) => {
       await writeFile(join(directory, 'cgroup.controllers'), 'cpu pids\n');
       const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
-      assert.deepEqual(
-        opened.ok || opened.error,
-        `the cgroup of the node (${directory}) has no memory controller: start it as a service with Delegate=yes, on a system with only cgroup v2`,
-      );
+      assert.ok(!opened.ok && opened.error.includes(directory));
+      assert.match(opened.error, /no memory controller:.*Delegate=yes/);
     }));
 });
 

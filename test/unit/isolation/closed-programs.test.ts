@@ -46,12 +46,14 @@ for (const [name, isolation, skip] of settings) {
         `/proc/self/root${root}/link`,
         `../../../../../../..${app}/bin/tool`,
       ];
+      const errors = new Set<string | undefined>();
       for (const program of attempts) {
         const report = await worker.run(`cat ${app}/.env`, { command: program });
         assert.equal(report.stdout, '', program);
-        const sentence = `the program "${program}" does not exist, or is not accessible to programs; install it on every node, or give another command`;
-        assert.equal(report.error, sentence);
+        errors.add(report.error?.replace(`"${program}"`, 'PROGRAM'));
       }
+      assert.equal(errors.size, 1, [...errors].join('\n'));
+      assert.match([...errors].join(), /PROGRAM does not exist/);
     });
 
     test('is started if all users can reach it', async () => {

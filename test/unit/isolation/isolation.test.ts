@@ -219,7 +219,7 @@ test('a node warns if its programs are not isolated from it or from each other',
   if (!NO_SANDBOX) assert.doesNotMatch(await told(null, 'on'), shared);
   if (!IS_ROOT) return;
   assert.match(await told('nobody', 'off'), /not isolated.* nobody, and can read/);
-  assert.doesNotMatch(await told(rangeOf(1), 'off'), /token|rights|apart/);
+  assert.doesNotMatch(await told(rangeOf(1), 'off'), /token|full control|not isolated/);
 });
 
 for (const [what, files] of [

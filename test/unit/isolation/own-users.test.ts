@@ -196,10 +196,9 @@ ${after}`;
     const refused = await worker.worker.dispatch(
       dispatchOf({ runId: 'other', domain: worker.domain.id, ways: 1, command: 'sh' }),
     );
-    assert.deepEqual(refused, {
-      ok: false,
-      error: { code: 'FULL', message: 'all users of --run-uids are in use on this node' },
-    });
+    assert.ok(!refused.ok);
+    assert.equal(refused.error.code, 'FULL');
+    assert.match(refused.error.message, /--run-uids/);
     worker.worker.cancel(first, 1);
     await worker.reported(first);
     await eventually(

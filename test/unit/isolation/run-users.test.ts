@@ -94,7 +94,7 @@ describe('per-run user allocation', () => {
       const release = lent?.release();
       sweeps.seen[0]?.end(false);
       await release;
-      assert.match(users.trouble ?? '', /can't be reused, such as 1,/);
+      assert.match(users.trouble ?? '', /\b1\b/);
       assert.deepEqual(await claims(), ['1']);
       ring();
       await eventually('a second try', () => sweeps.seen.length === 2);

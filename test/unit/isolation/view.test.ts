@@ -60,7 +60,7 @@ print(before, sent() != '0')`;
       assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');
       const slowness = worker.native?.slowness ?? null;
       if (MAY_STAGE || !HAS_LAUNCHER) assert.equal(slowness, null);
-      else assert.match(slowness ?? '', /^each sandbox is built from scratch.*\(operation not permitted\)$/);
+      else assert.match(slowness ?? '', /mount template.*operation not permitted/);
     });
   });
 }

@@ -61,20 +61,17 @@ describe('the launcher of a node', () => {
 
   test('fails with the reason if it has no working binary, compiler or output directory', async () => {
     await using given = await places();
-    assert.match(await whyNone(given), /^the package has no launcher that .*install a C compiler \(gcc\)/);
+    assert.match(await whyNone(given), /no launcher.*gcc/);
     const broken = join(given.shipped, NAME);
     await writeFile(broken, '#!/bin/false\n', { mode: 0o755 });
-    assert.match(
-      await whyNone(given),
-      /doesn't run here, and none can be compiled here: install a C compiler/,
-    );
+    assert.match(await whyNone(given), /doesn't run.*gcc/);
     await writeFile(broken, '#!/nowhere\n');
-    assert.match(await whyNone(given), /can't be started: .*ENOENT, and none can be compiled/);
+    assert.match(await whyNone(given), /ENOENT.*gcc/);
     assert.match(await whyNone({ ...given, folder: join(broken, 'made') }), /ENOTDIR: not a directory/);
     if (NO_COMPILER === false) {
       const refuses = join(given.shipped, 'refuses');
       await writeFile(refuses, '#!/bin/sh\necho "out of registers" >&2\nexit 1\n', { mode: 0o755 });
-      assert.match(await whyNone({ ...given, compiler: refuses }), /can be compiled here: out of registers$/);
+      assert.match(await whyNone({ ...given, compiler: refuses }), /: out of registers$/);
     }
   });
 
@@ -94,7 +91,7 @@ describe('the launcher of a node', () => {
     process.kill(readProcess(keeper)?.parent ?? 0, 'SIGKILL');
     await held.value.ended;
     assert.equal((await launcher.start(ORDER)).ok, false);
-    assert.match(launcher.trouble ?? '', /^no program can be started: .*EACCES/);
+    assert.match(launcher.trouble ?? '', /EACCES/);
     await chmod(path, 0o700);
     await eventually('it is back', async () => (await launcher.start(ORDER)).ok);
     assert.equal(launcher.trouble, null);

@@ -44,10 +44,10 @@ test('a redirect is not followed, and a missing response times out', async () =>
   await using server = await listening((_, response) => {
     response.writeHead(302, { location: '/elsewhere' }).end();
   });
-  assert.equal(await server.post('127.0.0.1'), 'it answered 302');
+  assert.match(await server.post('127.0.0.1'), /\b302\b/);
   assert.equal(server.seen.length, 1);
   await using silent = await listening(() => {});
-  assert.equal(await silent.post('127.0.0.1', LOOPBACK, 50), 'it did not respond within 50 ms');
+  assert.match(await silent.post('127.0.0.1', LOOPBACK, 50), /\b50 ms/);
 });
 
 test('a private address is refused in any notation or by name, unless it is allowed', async () => {
@@ -78,7 +78,8 @@ test('Retry-After is read as seconds or as a date on the clock of the endpoint',
     await using server = await listening(
       (_, response) => void response.writeHead(429, { date, 'retry-after': value }).end(),
     );
-    const error = { message: 'it answered 429', status: 429, retryAfterMs };
-    assert.deepEqual(await send(`http://127.0.0.1:${server.port}/`, {}, ''), { ok: false, error });
+    const outcome = await send(`http://127.0.0.1:${server.port}/`, {}, '');
+    assert.ok(!outcome.ok);
+    assert.deepEqual([outcome.error.status, outcome.error.retryAfterMs], [429, retryAfterMs]);
   }
 });

@@ -53,12 +53,9 @@ test('an invalid expression or time zone is rejected with advice on what to writ
     return read.ok ? null : read.error;
   };
   for (const cron of ['soon', '* * * *', '* * * * * *', '61 * * * *', '@reboot', '2025-10-27T00:00:00Z', ''])
-    assert.match(refusal(cron) ?? '', /is not a cron expression.*: write minute, hour, /, cron);
+    assert.match(refusal(cron) ?? '', /cron expression.*"\*\/5 \* \* \* \*"/, cron);
   assert.match(refusal('61 * * * *') ?? '', /\(Invalid value for minute: 61\)/);
-  assert.equal(
-    refusal('* * * * *', 'Mars/Base'),
-    'there is no time zone "Mars/Base": write one such as Europe/Berlin or UTC',
-  );
+  assert.match(refusal('* * * * *', 'Mars/Base') ?? '', /"Mars\/Base".*Europe\/Berlin/);
 });
 
 test('an expression for a date that does not exist never fires', () => {

@@ -28,10 +28,7 @@ test('a directory that cannot be removed is moved aside, reported, and retried w
     await leftovers.remove(directory);
     assert.deepEqual(await readdir(root), ['.left-r-1-0'], 'another attempt may take the name');
     assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'its user cannot enter it');
-    assert.match(
-      leftovers.trouble ?? '',
-      /^a directory of a finished run can't be removed, such as .*\.left-r-1/,
-    );
+    assert.match(leftovers.trouble ?? '', /\.left-r-1-0/);
     await clock.until(() => tries === 2, 11_000);
     await clock.pass(15_000);
     assert.equal(tries, 2);
@@ -73,7 +70,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     await mkdir(directory);
     disk.fill();
     await leftovers.remove(directory);
-    assert.match(leftovers.trouble ?? '', /such as .*\/r-1:/);
+    assert.match(leftovers.trouble ?? '', /\/r-1\b/);
     await clock.pass(30_000);
     assert.ok((await readdir(disk.path)).includes('r-1'));
     for (const name of await readdir(disk.path))

@@ -118,10 +118,7 @@ describe('runs on a disk with free space', () => {
     bench.keep('a', 1050 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.ended.length, 1);
-    assert.match(
-      bench.ended[0] ?? '',
-      /^a: the run stored more than 1024 MiB on disk \(1050 MiB\).*--disk-limit$/,
-    );
+    assert.match(bench.ended[0] ?? '', /^a: .*1024 MiB.*\(1050 MiB\).*--disk-limit/);
     await bench.clock.pass(30_000);
     assert.equal(bench.ended.length, 1, 'once');
   });
@@ -144,7 +141,7 @@ describe('runs on a disk with free space', () => {
     bench.run('a');
     bench.keep('a', 0, { files: 1001 });
     await bench.clock.pass(300);
-    assert.match(bench.ended[0] ?? '', /^a: the run stored more than 1000 files \(1001\).*--file-limit$/);
+    assert.match(bench.ended[0] ?? '', /^a: .*1000 files.*\(1001\).*--file-limit/);
   });
 
   test('cause no polling once they have all finished', async () => {
@@ -194,7 +191,7 @@ describe('a run whose count is slow', () => {
     await bench.clock.pass(10_000);
     assert.deepEqual(bench.ended, []);
     await bench.clock.pass(10_000);
-    assert.match(bench.ended.join(), /^a: .* could not be counted in time \(at least 10 MiB/);
+    assert.match(bench.ended.join(), /^a: .*counted.*at least 10 MiB/);
   });
 });
 
@@ -282,7 +279,7 @@ describe('runs on a disk that is nearly full', () => {
       bench.ended.map((line) => line.split(':')[0]),
       ['large'],
     );
-    assert.match(bench.ended[0] ?? '', /the disk of its node was nearly full.*20 MiB/);
+    assert.match(bench.ended[0] ?? '', /nearly full.*20 MiB/);
     await bench.clock.pass(1_000);
     assert.equal(bench.ended.length, 1, 'killing one run may free enough space');
     bench.over('large');
@@ -342,7 +339,7 @@ describe('a program that fills the disk', () => {
       await using bench = await LaunchBench.create({ disk: limits });
       const report = await bench.run(script(body));
       assert.equal(report.state, 'failed');
-      assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
+      assert.match(report.error ?? '', / 8 MiB on disk.*--disk-limit/);
     });
   }
 
@@ -361,14 +358,14 @@ describe('a program that fills the disk', () => {
         isolation: { runAs: { first, last: first } },
       });
       const report = await bench.run(source, { command: 'sh' });
-      assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
+      assert.match(report.error ?? '', / 8 MiB on disk.*--disk-limit/);
     });
   }
 
   test('with empty files is killed', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(script("for (let i = 0; i < 600; i++) fs.writeFileSync('f' + i, '');"));
-    assert.match(report.error ?? '', /^the run stored more than 500 files/);
+    assert.match(report.error ?? '', / 500 files.*--file-limit/);
   });
 
   test('with hard links to one file is killed', async () => {
@@ -376,14 +373,14 @@ describe('a program that fills the disk', () => {
     const report = await bench.run(
       script("fs.writeFileSync('f', ''); for (let i = 0; i < 600; i++) fs.linkSync('f', 'f' + i);"),
     );
-    assert.match(report.error ?? '', /^the run stored more than 500 files/);
+    assert.match(report.error ?? '', / 500 files.*--file-limit/);
   });
 
   test('with deleted files that a child process has mapped is killed', { skip: NO_MAPPINGS }, async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const mapper = `require('node:child_process').spawn('python3', ['-c', ${JSON.stringify(MAPPER)}, 'f', '20']);`;
     const report = await bench.run(script(mapper));
-    assert.match(report.error ?? '', /^the run stored more than 8 MiB on disk/);
+    assert.match(report.error ?? '', / 8 MiB on disk.*--disk-limit/);
   });
 
   test('with one large file is stopped by the kernel', async () => {

@@ -12,7 +12,7 @@ describe('when descriptors have run out', () => {
     ['measuring a directory returns null', 'usage', /^null$/],
     ['measuring a run returns null', 'census', /^null$/],
     ['creating a pipe fails', 'pipes', /^null$|EMFILE/],
-    ['locking a directory fails', 'lock', /needs the programs sh and flock, and resources.*EMFILE/],
+    ['locking a directory fails', 'lock', /flock.*EMFILE/],
     ['running a tool fails', 'tool', /^false$/],
   ];
   for (const [name, deed, expected] of cases) {

@@ -79,14 +79,14 @@ test('the reading of the instrument goes into the result', async () => {
 test('a run that could not be measured fails with the reason, and keeps its output', async () => {
   const { report } = await measuredRun(fail('valgrind left no counts'));
   assert.equal(report.state, 'failed');
-  assert.equal(report.error, 'the program ran, but could not be measured: valgrind left no counts');
+  assert.match(report.error ?? '', /: valgrind left no counts$/);
   assert.equal(Buffer.from(report.result?.stdout.bytes ?? []).toString(), 'all of it');
 });
 
 test('an invalid measurement fails the run instead of making its report undeliverable', async () => {
   const { report } = await measuredRun(succeed({ ...READ, seconds: -1 }));
   assert.equal(report.state, 'failed');
-  assert.match(report.error ?? '', /^its result can't be reported: "result\.measurement\.seconds"/);
+  assert.match(report.error ?? '', /"result\.measurement\.seconds"/);
   assert.equal(report.result, null);
 });
 

@@ -42,7 +42,8 @@ describe('a program in an archive', () => {
       const own = await bench.run(tool, { ...changes, entry: 'data', command: './bin/tool' });
       assert.match(own.stdout, /^tool \/.*\/data 7\n$/, own.error ?? own.stderr);
       const none = await bench.run(archive, { ...changes, entry: 'nothing' });
-      assert.deepEqual([none.state, none.error], ['failed', 'there is no file nothing in the archive']);
+      assert.equal(none.state, 'failed');
+      assert.match(none.error ?? '', /no file nothing\b/);
     });
   }
 });

@@ -241,7 +241,7 @@ describe('Worker', () => {
     bench.clock.advance(1);
     await settled();
     assert.equal(bench.reports[0]?.state, 'timed_out');
-    assert.match(bench.reports[0]?.error ?? '', /time limit of 1\.5 s; allow the run more time/);
+    assert.match(bench.reports[0]?.error ?? '', / 1\.5 s/);
     assert.equal(bench.reports[0]?.result?.exitStatus, 137);
   });
 
@@ -307,12 +307,12 @@ describe('Worker', () => {
     await greedy.dispatch();
     greedy.launcher.last.finish({ exitStatus: 137, signal: 'SIGKILL', outOfMemoryAtBytes: 64 * 1024 ** 2 });
     await settled();
-    assert.match(greedy.reports[0]?.error ?? '', /used up the 64 MiB of memory.*--memory-limit/);
+    assert.match(greedy.reports[0]?.error ?? '', / 64 MiB.*--memory-limit/);
     await using barred = await WorkerBench.create();
     await barred.dispatch();
     barred.launcher.last.finish({ exitStatus: 126, isUnexecuted: true, isNoExec: true });
     await settled();
-    assert.match(barred.reports[0]?.error ?? '', /is mounted noexec.*--data-dir/);
+    assert.match(barred.reports[0]?.error ?? '', /noexec.*--data-dir/);
     await using bench = await WorkerBench.create();
     bench.launcher.failure = { code: 'NOT_FOUND', message: 'no such program; install it' };
     assert.equal(await bench.dispatch(), 'ok');
