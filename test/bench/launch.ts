@@ -168,9 +168,9 @@ async function openAll(first: number, native: NativeLauncher | null): Promise<re
   return all;
 }
 
-const launcher = await openLauncher({ folder: directory }, silentLogger);
-if (!launcher.ok) console.log(`the launcher is not measured: ${launcher.error}`);
-const native = launcher.ok ? launcher.value : null;
+const nativeOutcome = await openLauncher({ folder: directory }, silentLogger);
+if (!nativeOutcome.ok) console.log(`the launcher is not measured: ${nativeOutcome.error}`);
+const native = nativeOutcome.ok ? nativeOutcome.value : null;
 const ways = [
   { title: "by the node's launcher", opened: native === null ? [] : await openAll(0, native) },
   { title: 'from the daemon, without it', opened: await openAll(LAYERS.length, null) },
