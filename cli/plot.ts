@@ -2,7 +2,7 @@
 import type { Explanation } from '../client/index.ts';
 import { quantileCurve } from '../predictor/choose-ways.ts';
 import { dotLabel, measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
-import type { Portrait } from '../predictor/onepass/portrait.ts';
+import type { Portrait } from '../predictor/onepass/profile-summary.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import { formatBytes } from './format.ts';
 import { TABLE_WIDTH } from './table.ts';

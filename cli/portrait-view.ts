@@ -1,6 +1,6 @@
 /** Formats the results of `fsched profile`. */
 
-import { byInputSize, growthOf, type Portrait } from '../predictor/onepass/portrait.ts';
+import { byInputSize, growthOf, type Portrait } from '../predictor/onepass/profile-summary.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { formatBytes, plural } from './format.ts';

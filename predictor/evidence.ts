@@ -6,9 +6,9 @@
  * run and every day, until they are dropped. Times from before and after a change never share a curve.
  */
 import { type Change, changeOf } from '../protocols/schema/change.ts';
-import { withoutOutliers } from './robust.ts';
+import { withoutOutliers } from './outliers.ts';
+import { type EvidenceRuns, isPositive, type Watched, type WatchedSeries, watch } from './run-series.ts';
 import { type MeasuredCurve, seesCache } from './types.ts';
-import { type EvidenceRuns, isPositive, type Watched, type WatchedSeries, watch } from './watched-runs.ts';
 
 export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
   readonly inputSize: number;

@@ -9,7 +9,7 @@ import { homeDirectory } from '../../node/os/home.ts';
 import { searchPathOf } from '../../node/os/search-path.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
 import { hierarchyOf } from '../../predictor/hierarchy/miss-odds.ts';
-import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/portrait.ts';
+import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../predictor/onepass/profile-svg.ts';
 import { findOnePass, type OnePassTool } from '../../predictor/onepass/tool.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';

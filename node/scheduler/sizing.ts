@@ -1,6 +1,6 @@
 /** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common one. */
 import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
-import type { Known } from '../../predictor/sharing/together.ts';
+import type { Known } from '../../predictor/sharing/sharing-cost.ts';
 import { allocatableTarget, reserveSlowdown } from '../../predictor/system-reserve.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';

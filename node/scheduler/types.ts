@@ -1,5 +1,5 @@
 /** The plugin interfaces, after kube-scheduler's Filter, Score and Reserve, and what plugins may read. */
-import type { Known } from '../../predictor/sharing/together.ts';
+import type { Known } from '../../predictor/sharing/sharing-cost.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Profile } from '../../protocols/schema/task.ts';

@@ -2,7 +2,7 @@
  * The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures that.
  */
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, quantileCurve } from '../../predictor/choose-ways.ts';
-import { progressTogether } from '../../predictor/sharing/together.ts';
+import { progressTogether } from '../../predictor/sharing/sharing-cost.ts';
 import type { MeasuredCurve, Prediction, Predictor } from '../../predictor/types.ts';
 import { median } from '../../protocols/schema/statistics.ts';
 import type { Clock } from '../lib/ports.ts';

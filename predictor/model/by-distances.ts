@@ -1,8 +1,8 @@
 /** Network inputs from the reuse distances that are estimated from measured curves (distances.ts). Pure. */
 import { Distances } from './distances.ts';
 import type { KnownCurve } from './known-curve.ts';
+import type { Witnesses } from './reference-curves.ts';
 import { loudness } from './scales.ts';
-import type { Witnesses } from './witnesses.ts';
 
 /**
  * For each of these costs, relative to the time with the whole cache, the network gets the distance beyond which

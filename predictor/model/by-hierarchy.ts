@@ -5,8 +5,8 @@
 import { BIN_BYTES, MissOdds, privateBytes, weighted } from '../hierarchy/miss-odds.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { KnownCurve } from './known-curve.ts';
+import type { Witnesses } from './reference-curves.ts';
 import { clamp, loudness } from './scales.ts';
-import type { Witnesses } from './witnesses.ts';
 
 /** Powers of the input size by which distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];

@@ -10,8 +10,8 @@ import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { FEATURE_COUNT, featuresOf } from './features.ts';
 import { KnownCurve } from './known-curve.ts';
 import type { Lesson } from './network.ts';
+import { chooseWitnesses } from './reference-curves.ts';
 import { THRESHOLDS } from './thresholds.ts';
-import { chooseWitnesses } from './witnesses.ts';
 
 /** The curves of one function or task at several input sizes, all from one machine and profiler. */
 export interface Family {

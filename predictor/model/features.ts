@@ -12,9 +12,9 @@ import { byFootprints, byOwnFootprint, OF_FOOTPRINTS, OWN_FOOTPRINT_COLUMNS } fr
 import { DECIDING, decidingPowers, type Growth, growthBetween, levelByLaw } from './growth.ts';
 import type { KnownCurve, Level } from './known-curve.ts';
 import type { Matrix } from './network.ts';
+import type { Witnesses } from './reference-curves.ts';
 import { clamp, loudness } from './scales.ts';
 import type { ModelWeights } from './weights-file.ts';
-import type { Witnesses } from './witnesses.ts';
 
 /** Increase this whenever the columns change, so that incompatible weights are refused. */
 export const FEATURE_VERSION = 5;

@@ -8,11 +8,11 @@ import {
   type Prediction,
   seesCache,
 } from '../types.ts';
-import { believe } from './believe.ts';
 import { FEATURE_COUNT, FEATURE_VERSION, featuresOf, upgraded } from './features.ts';
 import { PlainNetworks } from './plain-network.ts';
+import { believe } from './postprocess.ts';
+import { chooseWitnesses, type Witnesses } from './reference-curves.ts';
 import type { ModelWeights } from './weights-file.ts';
-import { chooseWitnesses, type Witnesses } from './witnesses.ts';
 
 /** A task without a benchmark still gets a prediction if this share of the ways is very likely to be enough. */
 const SURE_SHARE = 0.5;

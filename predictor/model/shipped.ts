@@ -1,7 +1,7 @@
 /** The bundled model: its weights, and the training curves that a cluster's later trainings reuse. */
 import { readFile } from 'node:fs/promises';
-import { parseCurves } from '../dataset/csv.ts';
-import type { CurveSet } from '../dataset/types.ts';
+import { parseCurves } from '../curves/csv.ts';
+import type { CurveSet } from '../curves/types.ts';
 import type { Family } from './examples.ts';
 import { decodeWeights, type ModelWeights } from './weights-file.ts';
 

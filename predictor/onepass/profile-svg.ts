@@ -1,7 +1,7 @@
 /** Plots a program's slowdown against the cache size, with one line per input size. Pure. */
 import { svgPage } from '../svg-page.ts';
 import type { CacheGeometry } from '../types.ts';
-import type { Portrait } from './portrait.ts';
+import type { Portrait } from './profile-summary.ts';
 
 const WIDTH = 720;
 const HEIGHT = 420;

@@ -6,9 +6,10 @@
  * there are few functions or one has a guarantee. A greedy search repeatedly confines the function whose removal from
  * the shared partition helps most.
  */
-import { type Appetite, appetiteOf, type Believed } from './appetite.ts';
+
 import { bestShares, type Shares } from './best-shares.ts';
-import { costsTogether } from './together.ts';
+import { costsTogether } from './sharing-cost.ts';
+import { type Appetite, appetiteOf, type Believed } from './utility-curve.ts';
 
 export interface Demand {
   /** The predicted curve, with at least one way. All demands must be for the same cache. */

@@ -5,7 +5,7 @@
  * new run slows them down, but lets it make progress. The criterion is the predicted total throughput from now on,
  * because the remaining time of the other runs is unknown.
  */
-import { type Known, progressTogether } from './together.ts';
+import { type Known, progressTogether } from './sharing-cost.ts';
 
 /** A best-effort run, and the ways that it has now or would have if there were enough. */
 export interface Yielding extends Known {

@@ -1,5 +1,5 @@
 /** Estimates how much a function streams through memory. Pure. */
-import { chooseWitnesses } from '../model/witnesses.ts';
+import { chooseWitnesses } from '../model/reference-curves.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**

@@ -36,7 +36,7 @@ execFileSync('cc', [
   '-O2',
   '-o',
   binary,
-  join(import.meta.dirname, '../../predictor/functions/pointer_chase.c'),
+  join(import.meta.dirname, '../../predictor/research/functions/pointer_chase.c'),
 ]);
 const call = async (name: string) => ({
   ...size,

@@ -8,4 +8,4 @@ if (hasCalls || process.argv.includes('--arrivals')) {
     console.error(error.message);
     process.exitCode = 1;
   });
-} else await import('../../predictor/sharing/main.ts');
+} else await import('../../predictor/research/sharing/main.ts');

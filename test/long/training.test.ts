@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { makeExamples, toLesson } from '../../predictor/model/examples.ts';
-import { scoreOf } from '../../predictor/model/judge.ts';
+import { scoreOf } from '../../predictor/model/score.ts';
 import { openBackend, type TensorBackend } from '../../predictor/model/tensor-backend.ts';
 import { retrain, trainModel, trainPrior } from '../../predictor/model/trainer.ts';
 import { decodeWeights, encodeWeights, type ModelWeights } from '../../predictor/model/weights-file.ts';

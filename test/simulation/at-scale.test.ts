@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { loadCurves } from '../../predictor/eval/load.ts';
+import { loadCurves } from '../../predictor/research/eval/load.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { type DayOptions, FLOODER, simulateDay } from './at-scale/day.ts';
 

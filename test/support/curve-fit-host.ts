@@ -1,6 +1,7 @@
 /** The curve fit as a model host: it has no weights, so there is nothing to load and nothing to train. */
-import { CurveFitPredictor } from '../../predictor/eval/baselines/curve-fit.ts';
+
 import type { ModelHost } from '../../predictor/model-host.ts';
+import { CurveFitPredictor } from '../../predictor/research/eval/baselines/curve-fit.ts';
 import type { PredictorInfo, TrainingResult } from '../../predictor/types.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 

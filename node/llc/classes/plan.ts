@@ -1,9 +1,9 @@
 /** The class of a function, and the ways of each class. Pure. */
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
-import { type Appetite, appetiteOf } from '../../../predictor/sharing/appetite.ts';
 import { bestShares } from '../../../predictor/sharing/best-shares.ts';
 import { DEFAULT_PROMISE } from '../../../predictor/sharing/divide-ways.ts';
-import { costsTogether } from '../../../predictor/sharing/together.ts';
+import { costsTogether } from '../../../predictor/sharing/sharing-cost.ts';
+import { type Appetite, appetiteOf } from '../../../predictor/sharing/utility-curve.ts';
 import type { CacheClass } from '../../../protocols/schema/invocation.ts';
 import { overlap, type Span, spanMask, spansOf } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';

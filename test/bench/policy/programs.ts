@@ -1,9 +1,9 @@
 /** Programs as curves over the bytes of last-level cache that they occupy. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseHardware } from '../../../predictor/eval/hardware.ts';
-import { loadCounts } from '../../../predictor/eval/load.ts';
 import { expectedMisses } from '../../../predictor/onepass/counts.ts';
+import { parseHardware } from '../../../predictor/research/eval/hardware.ts';
+import { loadCounts } from '../../../predictor/research/eval/load.ts';
 
 export interface Program {
   readonly name: string;

@@ -4,23 +4,23 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { readCatalogue } from '../../../predictor/dataset/catalogue.ts';
-import { parseCurves } from '../../../predictor/dataset/csv.ts';
-import { curveOf } from '../../../predictor/dataset/curve-of.ts';
-import { generate } from '../../../predictor/dataset/generate.ts';
-import { measure } from '../../../predictor/dataset/measure.ts';
-import { MeasuredCache } from '../../../predictor/dataset/measured-cache.ts';
-import type { Tools } from '../../../predictor/dataset/sidecar.ts';
+import { parseCurves } from '../../../predictor/curves/csv.ts';
+import type { Tools } from '../../../predictor/curves/sidecar.ts';
+import { findOnePass, type OnePassTool } from '../../../predictor/onepass/tool.ts';
+import { readCatalogue } from '../../../predictor/research/dataset/catalogue.ts';
+import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
+import { generate } from '../../../predictor/research/dataset/generate.ts';
+import { measure } from '../../../predictor/research/dataset/measure.ts';
+import { MeasuredCache } from '../../../predictor/research/dataset/measured-cache.ts';
 import {
   findTools,
   type Program,
   prepare,
   SCRATCH_PREFIX,
   VALGRIND,
-} from '../../../predictor/dataset/toolchain.ts';
-import { findOnePass, type OnePassTool } from '../../../predictor/onepass/tool.ts';
+} from '../../../predictor/research/dataset/toolchain.ts';
 
-const FUNCTIONS = resolve(import.meta.dirname, '../../../predictor/functions');
+const FUNCTIONS = resolve(import.meta.dirname, '../../../predictor/research/functions');
 const DATA = resolve(import.meta.dirname, '../../../predictor/data');
 const NO_TOOLS: Tools = { valgrind: '', onepass: '', gcc: '', python: '', node: '', libc: '', cpu: '' };
 

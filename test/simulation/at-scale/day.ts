@@ -1,5 +1,5 @@
 /** Simulates up to a day of a large cluster: its load, its faults and the resulting statistics. */
-import type { CurveSet } from '../../../predictor/dataset/types.ts';
+import type { CurveSet } from '../../../predictor/curves/types.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Cluster, ownerOf, type Slowdowns, type Work } from './cluster.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
-import { CurveFitPredictor } from '../../../predictor/eval/baselines/curve-fit.ts';
+import { CurveFitPredictor } from '../../../predictor/research/eval/baselines/curve-fit.ts';
 import type { MeasuredCurve } from '../../../predictor/types.ts';
 
 const MIB = 1024 * 1024;

@@ -1,12 +1,12 @@
 /** Synthetic curves and methods for the evaluation tests. */
 
 import assert from 'node:assert/strict';
-import type { CurveSet, FunctionCurve } from '../../../predictor/dataset/types.ts';
-import type { Report, ReportRow } from '../../../predictor/eval/evaluate.ts';
-import { type Answer, type Method, untrained } from '../../../predictor/eval/method.ts';
-import { METHODS } from '../../../predictor/eval/methods.ts';
-import { ADAPTIVE } from '../../../predictor/eval/sampling.ts';
-import type { Scenario } from '../../../predictor/eval/scenarios.ts';
+import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
+import type { Report, ReportRow } from '../../../predictor/research/eval/evaluate.ts';
+import { type Answer, type Method, untrained } from '../../../predictor/research/eval/method.ts';
+import { METHODS } from '../../../predictor/research/eval/methods.ts';
+import { ADAPTIVE } from '../../../predictor/research/eval/sampling.ts';
+import type { Scenario } from '../../../predictor/research/eval/scenarios.ts';
 
 export const GEOMETRY = { ways: 16, wayBytes: 128 * 1024 };
 /** The methods that train quickly. The others take a minute per training. */

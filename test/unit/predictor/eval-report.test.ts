@@ -5,25 +5,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
-import type { CountedExecution } from '../../../predictor/dataset/counts-file.ts';
-import type { CurveSet, FunctionCurve } from '../../../predictor/dataset/types.ts';
-import { interpolation } from '../../../predictor/eval/baselines/interpolation.ts';
-import { onMachine } from '../../../predictor/eval/by-machine.ts';
-import { evaluate, ORACLE, type Report } from '../../../predictor/eval/evaluate.ts';
-import { learnedAt } from '../../../predictor/eval/learned.ts';
-import { type Method, untrained } from '../../../predictor/eval/method.ts';
-import { ADAPTIVE } from '../../../predictor/eval/sampling.ts';
+import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
+import { shippedWeights } from '../../../predictor/model/shipped.ts';
+import { decodeWeights } from '../../../predictor/model/weights-file.ts';
+import type { CountedExecution } from '../../../predictor/research/dataset/counts-file.ts';
+import { interpolation } from '../../../predictor/research/eval/baselines/interpolation.ts';
+import { onMachine } from '../../../predictor/research/eval/by-machine.ts';
+import { evaluate, ORACLE, type Report } from '../../../predictor/research/eval/evaluate.ts';
+import { learnedAt } from '../../../predictor/research/eval/learned.ts';
+import { type Method, untrained } from '../../../predictor/research/eval/method.ts';
+import { ADAPTIVE } from '../../../predictor/research/eval/sampling.ts';
 import {
   FURTHER_SCENARIOS,
   MACHINE_SCENARIOS,
   SCENARIOS,
   type Scenario,
-} from '../../../predictor/eval/scenarios.ts';
-import { formatReport } from '../../../predictor/eval/table.ts';
-import { tradeOffSvg } from '../../../predictor/eval/trade-off-svg.ts';
-import { truthOf } from '../../../predictor/eval/truth.ts';
-import { shippedWeights } from '../../../predictor/model/shipped.ts';
-import { decodeWeights } from '../../../predictor/model/weights-file.ts';
+} from '../../../predictor/research/eval/scenarios.ts';
+import { formatReport } from '../../../predictor/research/eval/table.ts';
+import { tradeOffSvg } from '../../../predictor/research/eval/trade-off-svg.ts';
+import { truthOf } from '../../../predictor/research/eval/truth.ts';
 import type { MeasuredCurve } from '../../../predictor/types.ts';
 import {
   answering,
@@ -279,7 +279,7 @@ describe('npm run predictor:eval', () => {
   after(() => rm(folder, { recursive: true, force: true }));
 
   function run(...args: string[]) {
-    const main = join(import.meta.dirname, '../../../predictor/eval/main.ts');
+    const main = join(import.meta.dirname, '../../../predictor/research/eval/main.ts');
     // Leave out the neural model, which would train for a minute.
     const light = args.includes('--methods') ? [] : ['--methods', LIGHT.map(({ name }) => name).join()];
     const all = [main, ...args, ...light];

@@ -1,18 +1,24 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { FunctionCurve } from '../../../predictor/dataset/types.ts';
-import { bisection } from '../../../predictor/eval/baselines/bisection.ts';
-import { interpolation } from '../../../predictor/eval/baselines/interpolation.ts';
-import { nearestNeighbour } from '../../../predictor/eval/baselines/nearest-neighbour.ts';
-import { originalFit } from '../../../predictor/eval/baselines/original-fit.ts';
-import { scaledKnee } from '../../../predictor/eval/baselines/scaled-knee.ts';
-import { evaluate, ORACLE } from '../../../predictor/eval/evaluate.ts';
-import { judge } from '../../../predictor/eval/judge.ts';
-import { ADAPTIVE, BISECTION, type Budget, benchmark, NONE } from '../../../predictor/eval/sampling.ts';
-import { casesOf, SCENARIOS, type Scenario } from '../../../predictor/eval/scenarios.ts';
-import { splitsOf } from '../../../predictor/eval/splits.ts';
-import { type Asked, summarise } from '../../../predictor/eval/summary.ts';
-import { type Truth, truthOf } from '../../../predictor/eval/truth.ts';
+import type { FunctionCurve } from '../../../predictor/curves/types.ts';
+import { bisection } from '../../../predictor/research/eval/baselines/bisection.ts';
+import { interpolation } from '../../../predictor/research/eval/baselines/interpolation.ts';
+import { nearestNeighbour } from '../../../predictor/research/eval/baselines/nearest-neighbour.ts';
+import { originalFit } from '../../../predictor/research/eval/baselines/original-fit.ts';
+import { scaledKnee } from '../../../predictor/research/eval/baselines/scaled-knee.ts';
+import { evaluate, ORACLE } from '../../../predictor/research/eval/evaluate.ts';
+import {
+  ADAPTIVE,
+  BISECTION,
+  type Budget,
+  benchmark,
+  NONE,
+} from '../../../predictor/research/eval/sampling.ts';
+import { casesOf, SCENARIOS, type Scenario } from '../../../predictor/research/eval/scenarios.ts';
+import { judge } from '../../../predictor/research/eval/score.ts';
+import { splitsOf } from '../../../predictor/research/eval/splits.ts';
+import { type Asked, summarise } from '../../../predictor/research/eval/summary.ts';
+import { type Truth, truthOf } from '../../../predictor/research/eval/truth.ts';
 import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.ts';
 
 describe('truth', () => {

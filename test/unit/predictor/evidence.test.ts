@@ -8,7 +8,7 @@ import {
   MOST_CURVES,
   MOST_SAMPLES,
 } from '../../../predictor/evidence.ts';
-import type { EvidenceRuns, EvidenceTime } from '../../../predictor/watched-runs.ts';
+import type { EvidenceRuns, EvidenceTime } from '../../../predictor/run-series.ts';
 
 const DAY = 86_400_000;
 const LLC = { ways: 16, wayBytes: 1024, cpuModel: 'a' };

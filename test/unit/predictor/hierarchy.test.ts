@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
-import { readSplit } from '../../../predictor/dataset/corpus.ts';
-import { fitCosts, modelledCycles, parseHardware } from '../../../predictor/eval/hardware.ts';
 import { evidenceOf } from '../../../predictor/evidence.ts';
 import { cachegrindCache } from '../../../predictor/hierarchy/fallback.ts';
 import { COSTS, scatteredCycles } from '../../../predictor/hierarchy/miss-cost.ts';
@@ -11,8 +9,10 @@ import { projected, Simulation } from '../../../predictor/hierarchy/simulation.t
 import { NeuralModel } from '../../../predictor/model/neural-model.ts';
 import { measuredPart } from '../../../predictor/onepass/calls.ts';
 import { distanceOf, type ProcessCounts } from '../../../predictor/onepass/counts.ts';
-import { PROGRAMS } from '../../../predictor/programs/catalogue.ts';
 import { randomFrom } from '../../../predictor/random.ts';
+import { readSplit } from '../../../predictor/research/dataset/corpus.ts';
+import { fitCosts, modelledCycles, parseHardware } from '../../../predictor/research/eval/hardware.ts';
+import { PROGRAMS } from '../../../predictor/research/programs/catalogue.ts';
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Reuse } from '../../../protocols/schema/simulation.ts';

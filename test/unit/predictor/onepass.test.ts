@@ -1,8 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { curveOf } from '../../../predictor/dataset/curve-of.ts';
-import { placedByAddress } from '../../../predictor/eval/by-address.ts';
-import { truthOf } from '../../../predictor/eval/truth.ts';
 import {
   distanceOf,
   expectedMisses,
@@ -12,8 +9,11 @@ import {
   readCounts,
   simulatedMisses,
 } from '../../../predictor/onepass/counts.ts';
-import { growthOf, portraitOf } from '../../../predictor/onepass/portrait.ts';
+import { growthOf, portraitOf } from '../../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../../predictor/onepass/profile-svg.ts';
+import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
+import { placedByAddress } from '../../../predictor/research/eval/by-address.ts';
+import { truthOf } from '../../../predictor/research/eval/truth.ts';
 
 const KIB = 1024;
 

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { RunService } from '../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../node/master/sizing/way-planner.ts';
 import { keyIdOf, seal } from '../../../../node/secrets/sealing.ts';
-import { CurveFitPredictor } from '../../../../predictor/eval/baselines/curve-fit.ts';
+import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines/curve-fit.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../../protocols/schema/task.ts';

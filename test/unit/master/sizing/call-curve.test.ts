@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { WayPlanner } from '../../../../node/master/sizing/way-planner.ts';
-import { CurveFitPredictor } from '../../../../predictor/eval/baselines/curve-fit.ts';
+import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines/curve-fit.ts';
 import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../predictor/types.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';

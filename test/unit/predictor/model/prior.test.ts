@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { makeExamples } from '../../../../predictor/model/examples.ts';
-import { scoreOf } from '../../../../predictor/model/judge.ts';
 import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
 import { syntheticFamilies } from '../../../../predictor/model/prior.ts';
+import { scoreOf } from '../../../../predictor/model/score.ts';
 import { PRIOR_FILE, readWeights, shippedFamilies } from '../../../../predictor/model/shipped.ts';
 
 const FUNCTIONS = 200;

@@ -1,10 +1,10 @@
 /** Compares the model of a shared cache with an access-by-access simulation that places lines at random. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { CountedExecution } from '../../../../predictor/dataset/counts-file.ts';
 import { hash, randomFrom } from '../../../../predictor/random.ts';
-import { slowdownsWithin } from '../../../../predictor/sharing/shared-cache.ts';
-import { fromCounts } from '../../../../predictor/sharing/workload.ts';
+import type { CountedExecution } from '../../../../predictor/research/dataset/counts-file.ts';
+import { slowdownsWithin } from '../../../../predictor/research/sharing/shared-cache.ts';
+import { fromCounts } from '../../../../predictor/research/sharing/workload.ts';
 
 const SETS = 128;
 const WAYS = 16;

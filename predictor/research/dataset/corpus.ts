@@ -1,0 +1,36 @@
+/** The training and held-out splits, and the caches on which training sees them. */
+import { readFile } from 'node:fs/promises';
+import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
+import type { CurveSet } from '../../curves/types.ts';
+import { placedByAddress } from '../eval/by-address.ts';
+import { type CountedExecution, parseCounts } from './counts-file.ts';
+import { curveOf } from './curve-of.ts';
+import { onServer, SERVERS, scaledTo } from './servers.ts';
+
+const FILES = {
+  training: ['counts.jsonl', 'programs-training.jsonl'],
+  'held-out': ['programs-held-out.jsonl'],
+} as const;
+
+export async function readSplit(split: keyof typeof FILES): Promise<CountedExecution[]> {
+  const texts = FILES[split].map((file) => readFile(new URL(`../../data/${file}`, import.meta.url), 'utf8'));
+  return (await Promise.all(texts)).flatMap(parseCounts);
+}
+
+/** On the cache and with the cost formula of curves.csv. */
+export const onReferenceCache = (executions: readonly CountedExecution[]): CurveSet => ({
+  geometry: DEFAULT_GEOMETRY,
+  curves: executions.map((each) =>
+    curveOf({ program: each, inputSize: each.inputSize }, each, DEFAULT_GEOMETRY),
+  ),
+});
+
+/** Sets are sampled equally, so a repeated set has more weight. */
+export function trainingSets(executions: readonly CountedExecution[]): CurveSet[] {
+  return [
+    ...new Array<CurveSet>(3).fill(onReferenceCache(executions)),
+    ...new Array<CurveSet>(4).fill(placedByAddress(executions, DEFAULT_GEOMETRY)),
+    ...[DEFAULT_GEOMETRY, ...SERVERS.slice(0, 2)].map((geometry) => onServer(executions, geometry)),
+    ...SERVERS.map((geometry) => onServer(scaledTo(executions, geometry), geometry)),
+  ];
+}

@@ -1,0 +1,39 @@
+/** Derives the curve for a given cache from the counts of one execution. Pure. */
+import { estimate, LINE_BYTES } from '../../cachegrind.ts';
+import type { CurvePoint, FunctionCurve } from '../../curves/types.ts';
+import { expectedMisses, MOST_DEPTH, waysToTell } from '../../onepass/counts.ts';
+import type { CacheGeometry } from '../../types.ts';
+import type { Counts, Execution } from './measure.ts';
+
+/** @param missesOf the miss model. @default the expected misses under random page placement, as in benchmarks */
+export function curveOf(
+  {
+    program,
+    inputSize,
+  }: { readonly program: Pick<Execution['program'], 'name'>; readonly inputSize: number },
+  counts: Counts,
+  geometry: CacheGeometry,
+  missesOf: (counts: Counts, geometry: CacheGeometry) => number = expectedMisses,
+  mostWays = MOST_DEPTH,
+): FunctionCurve {
+  const all = waysToTell(geometry.ways, mostWays).map((ways) => {
+    const llMisses = Math.round(missesOf(counts, { ...geometry, ways }));
+    const l1Misses = counts.codeMisses + counts.dataMisses;
+    return { ways, seconds: estimate([{ iRefs: counts.instructions, l1Misses, llMisses }]).seconds };
+  });
+  const isWithin = ({ ways }: CurvePoint): boolean => ways <= geometry.ways;
+  const beyond = all.filter((point) => !isWithin(point));
+  return {
+    name: program.name,
+    inputSize,
+    points: all.filter(isWithin),
+    ...(beyond.length > 0 && { beyond }),
+    pages: pagesOf(counts),
+  };
+}
+
+const PAGE_BYTES = 4096;
+
+/** This approximates the pages that the kernel maps when the program runs without valgrind. */
+export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number =>
+  Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);

@@ -1,0 +1,81 @@
+/** Curves of counted executions on the cache hierarchies of servers. Pure. */
+import type { Distances } from '../../../protocols/schema/simulation.ts';
+import { LINE_BYTES } from '../../cachegrind.ts';
+import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
+import type { CurveSet } from '../../curves/types.ts';
+import { Simulation } from '../../hierarchy/simulation.ts';
+import { A_DOUBLING, MOST_DEPTH, waysToTell } from '../../onepass/counts.ts';
+import { growthOf } from '../../onepass/profile-summary.ts';
+import type { CacheGeometry } from '../../types.ts';
+import type { CountedExecution } from './counts-file.ts';
+import { pagesOf } from './curve-of.ts';
+
+const MIB = 2 ** 20;
+/** The footprint of a program's largest input after scaling, in caches. */
+const SCALED_FOOTPRINT = 3;
+
+export const SERVERS: readonly CacheGeometry[] = [
+  { ways: 11, wayBytes: MIB, l2Bytes: MIB, inclusive: false },
+  { ways: 16, wayBytes: 2 * MIB, l2Bytes: MIB / 2, inclusive: false },
+  { ways: 20, wayBytes: 2.75 * MIB, l2Bytes: MIB / 4, inclusive: true },
+  { ways: 15, wayBytes: 7 * MIB, l2Bytes: 2 * MIB, inclusive: false },
+  { ways: 20, wayBytes: 15 * MIB, l2Bytes: 2 * MIB, inclusive: false },
+  { ways: 16, wayBytes: 31.5 * MIB, l2Bytes: 2 * MIB, inclusive: false },
+];
+
+export const bytesOf = ({ ways, wayBytes }: CacheGeometry): number => ways * wayBytes;
+
+export function onServer(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
+  const curves = executions.map((execution) => {
+    const simulation = new Simulation(execution, geometry);
+    const all = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({
+      ways,
+      seconds: simulation.withWays(ways).seconds,
+    }));
+    return {
+      name: execution.name,
+      inputSize: execution.inputSize,
+      points: all.slice(0, geometry.ways),
+      beyond: all.slice(geometry.ways),
+      pages: pagesOf(execution),
+      stalls: simulation.stalls(),
+    };
+  });
+  return { geometry, curves };
+}
+
+/**
+ * Multiplies each program's reuse distances and footprints by a power of two, and its input sizes to match. As
+ * measured, most working sets fit in one way of a large cache, which would leave nothing to predict.
+ */
+export function scaledTo(
+  executions: readonly CountedExecution[],
+  geometry: CacheGeometry,
+): CountedExecution[] {
+  return [...Map.groupBy(executions, ({ name }) => name).values()].flatMap((own) => {
+    const footprint = Math.max(...own.map(({ lines }) => lines)) * LINE_BYTES;
+    const filled = Math.max(bytesOf(DEFAULT_GEOMETRY), footprint / SCALED_FOOTPRINT);
+    const doublings = Math.max(0, Math.round(Math.log2(bytesOf(geometry) / filled)));
+    const sizeFactor = 2 ** (doublings / dimensionsOf(own));
+    const shifted = ({ hits, first }: Distances): Distances => ({
+      hits: new Array<number>(doublings * A_DOUBLING).fill(0).concat(hits),
+      first,
+    });
+    return own.map((each) => ({
+      ...each,
+      inputSize: Math.round(each.inputSize * sizeFactor),
+      lines: each.lines * 2 ** doublings,
+      streamed: shifted(each.streamed),
+      scattered: shifted(each.scattered),
+    }));
+  });
+}
+
+/** 2 if the input size is the side of a square: then each further unit adds more memory than the one before. */
+function dimensionsOf(bySize: readonly CountedExecution[]): number {
+  const slopes = bySize.slice(1).map(({ inputSize, lines }, i) => ({
+    inputSize,
+    value: (lines - (bySize[i]?.lines ?? 0)) / (inputSize - (bySize[i]?.inputSize ?? 0)),
+  }));
+  return (growthOf(slopes) ?? 0) > 0.5 ? 2 : 1;
+}

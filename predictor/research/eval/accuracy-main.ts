@@ -1,0 +1,82 @@
+/** `npm run predictor:accuracy`: predictions for unmeasured input sizes of unseen programs, by cache. */
+import process from 'node:process';
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+import { DEFAULT_RISK } from '../../choose-ways.ts';
+import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
+import type { CurveSet } from '../../curves/types.ts';
+import { PRIOR_FILE, readWeights, toFamilies, WEIGHTS_FILE } from '../../model/shipped.ts';
+import { openBackend } from '../../model/tensor-backend.ts';
+import { trainModel } from '../../model/trainer.ts';
+import type { ModelWeights } from '../../model/weights-file.ts';
+import { onReferenceCache, readSplit, trainingSets } from '../dataset/corpus.ts';
+import type { CountedExecution } from '../dataset/counts-file.ts';
+import { bytesOf, onServer, SERVERS, scaledTo } from '../dataset/servers.ts';
+import { ACCURACY_COLUMNS, accuracyCells } from './accuracy-row.ts';
+import { placedByAddress } from './by-address.ts';
+import { evaluate } from './evaluate.ts';
+import { learnedAt } from './learned.ts';
+import type { FitOptions } from './method.ts';
+import { functionsOf } from './splits.ts';
+
+const USAGE = `npm run predictor:accuracy -- [--held-out] [--weights FILE]
+  (default)   three-fold cross-validation by program on the training split
+  --held-out  judge the shipped weights on the held-out split; never tune on it
+  --weights   judge this weights file without training`;
+
+const say = (line: string): void => void process.stdout.write(`${line}\n`);
+
+function* suites(executions: readonly CountedExecution[]): Generator<readonly [string, CurveSet]> {
+  yield ['2 MiB reference', onReferenceCache(executions)];
+  yield ['2 MiB, sharp cliffs', placedByAddress(executions, DEFAULT_GEOMETRY)];
+  for (const cache of SERVERS.slice(0, 2))
+    yield [`${bytesOf(cache) / 2 ** 20} MiB`, onServer(executions, cache)];
+  for (const cache of SERVERS)
+    yield [`${bytesOf(cache) / 2 ** 20} MiB, scaled`, onServer(scaledTo(executions, cache), cache)];
+}
+
+async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
+  const executions = await readSplit(isHeldOut ? 'held-out' : 'training');
+  const train = async (known: CurveSet, { seed }: FitOptions): Promise<ModelWeights> => {
+    if (file !== null) return readWeights(file);
+    const names = functionsOf(known);
+    const families = trainingSets(executions.filter(({ name }) => names.has(name))).flatMap(toFamilies);
+    return trainModel(await readWeights(PRIOR_FILE), { families, seed }, { backend: await openBackend() });
+  };
+  // All suites have the same folds, so each fold is trained once.
+  const methods = learnedAt([DEFAULT_RISK], train);
+  const scenarios = (['assisted-1', 'assisted-2'] as const).map((mode) => ({
+    mode,
+    points: 'one pass' as const,
+  }));
+  say(`| Cache | One size: ${ACCURACY_COLUMNS} | Two sizes: ${ACCURACY_COLUMNS} |\n|---|${'--:|'.repeat(6)}`);
+  for (const [title, test] of suites(executions)) {
+    const { rows } = await evaluate({
+      train: null,
+      test,
+      methods,
+      scenarios,
+      leaveOut: ['functions'],
+      folds: 3,
+    });
+    const own = rows.filter(({ method }) => method === methods[0]?.name);
+    say(`| ${title} | ${own.map(accuracyCells).join(' | ')} |`);
+  }
+}
+
+try {
+  const { values } = parseArgs({
+    options: {
+      'held-out': { type: 'boolean', default: false },
+      weights: { type: 'string' },
+      help: { type: 'boolean' },
+    },
+  });
+  const shipped = values['held-out'] ? WEIGHTS_FILE : null;
+  if (values.help) say(USAGE);
+  else
+    await report(values['held-out'], values.weights === undefined ? shipped : pathToFileURL(values.weights));
+} catch (error) {
+  process.stderr.write(`${error instanceof Error ? error.message : error}\n`);
+  process.exitCode = 2;
+}

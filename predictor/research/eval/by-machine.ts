@@ -1,0 +1,39 @@
+/**
+ * Derives curves with realistic miss costs. Streamed misses cost almost nothing, because they are prefetched. Other
+ * misses are cheap if many overlap, and very expensive if each depends on the previous one. Which applies to a
+ * function is unknown, so each function gets a random cost. Pure.
+ */
+
+import type { CurveSet } from '../../curves/types.ts';
+import { expectedMisses } from '../../onepass/counts.ts';
+import { hash, randomFrom } from '../../random.ts';
+import type { CacheGeometry } from '../../types.ts';
+import type { CountedExecution } from '../dataset/counts-file.ts';
+
+/** Costs in instructions. For comparison, the simulator charges 10 for an L1 miss and 100 for an LLC miss. */
+const L1_MISS = 5;
+const READ_ON = 6;
+const LEAST = 40;
+const MOST = 1000;
+
+const NONE = { hits: [], first: 0 };
+
+export function onMachine(
+  executions: readonly CountedExecution[],
+  geometry: CacheGeometry,
+  seed: number,
+): CurveSet {
+  const curves = executions.map((execution) => {
+    const { name, inputSize, instructions, codeMisses, dataMisses, streamed, scattered } = execution;
+    const price = LEAST * (MOST / LEAST) ** randomFrom(hash(seed, name))();
+    const points = Array.from({ length: geometry.ways }, (_, i) => {
+      const cache = { ...geometry, ways: i + 1 };
+      const readOn = expectedMisses({ streamed, scattered: NONE }, cache);
+      const others = expectedMisses({ streamed: NONE, scattered }, cache);
+      const cost = L1_MISS * (codeMisses + dataMisses) + READ_ON * readOn + price * others;
+      return { ways: i + 1, seconds: (instructions + cost) / 1e9 };
+    });
+    return { name, inputSize, points };
+  });
+  return { geometry, curves };
+}

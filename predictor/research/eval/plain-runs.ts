@@ -1,0 +1,38 @@
+/** Simulates the evidence from unprofiled runs, which some scenarios add to the benchmarks. Pure. */
+import type { FunctionCurve } from '../../curves/types.ts';
+import { ranAt } from '../../model/examples.ts';
+import { hash, normalFrom, randomFrom } from '../../random.ts';
+import type { CacheGeometry, MeasuredCurve } from '../../types.ts';
+import type { Case, Scenario } from './scenarios.ts';
+import type { Truth } from './truth.ts';
+
+/** The relative standard deviation of a run's time. */
+const NOISE = 0.01;
+
+export function plainRuns(
+  { mode }: Pick<Scenario, 'mode'>,
+  { asked, known }: Case,
+  geometry: CacheGeometry,
+  truths: ReadonlyMap<FunctionCurve, Truth>,
+): MeasuredCurve[] {
+  if (mode.endsWith('-ran')) return [ranAt({ ...asked, wayBytes: geometry.wayBytes }, geometry)];
+  if (!mode.endsWith('-held')) return [];
+  return known.flatMap((curve) => {
+    const slowdown = truths.get(curve)?.slowdown;
+    return slowdown === undefined ? [] : [heldRuns(curve, slowdown, geometry)];
+  });
+}
+
+/** Simulates two runs with enforced ways: one with a single way, and one with all. */
+function heldRuns(
+  { name, inputSize }: FunctionCurve,
+  slowdown: readonly number[],
+  { ways: all, wayBytes }: CacheGeometry,
+): MeasuredCurve {
+  const normal = normalFrom(randomFrom(hash(inputSize, name)));
+  const points = [1, all].map((ways) => ({
+    ways,
+    seconds: [(slowdown[ways - 1] ?? 1) * Math.exp(NOISE * normal())],
+  }));
+  return { inputSize, wayBytes, profiler: 'run', origin: 'run', points };
+}

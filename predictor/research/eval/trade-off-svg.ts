@@ -1,0 +1,93 @@
+/** Plots the share of fast enough choices against the ways that they use, for each cost of a too slow run. Pure. */
+import { escapeXml, svgPage } from '../../svg-page.ts';
+
+interface TradeOff {
+  /** See `ChoiceOptions.risk`. */
+  readonly risk: number;
+  /** The share of choices that meet the slowdown limit. */
+  readonly within: number;
+  /** The chosen ways, divided by the fewest that meet the limit. */
+  readonly waysRatio: number;
+}
+
+interface TradeOffPicture {
+  readonly lines: readonly { readonly name: string; readonly points: readonly TradeOff[] }[];
+  /** The cost that the product uses. */
+  readonly chosen: number;
+}
+
+const WIDTH = 720;
+const HEIGHT = 420;
+const PLOT = { left: 64, right: 24, top: 76, bottom: 88 } as const;
+const COLOURS: readonly (readonly [string, string])[] = [
+  ['#18794e', '#4fd08f'],
+  ['#0b62b8', '#6cb2ff'],
+  ['#b3400a', '#ff9a5c'],
+];
+/** The spacing of the grid lines. */
+const STEP = { within: 0.02, ways: 0.1 } as const;
+
+const round = (value: number): number => Math.round(value * 10) / 10;
+
+export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
+  const points = lines.flatMap((line) => line.points);
+  const rows = gridOf(
+    points.map(({ within }) => within),
+    STEP.within,
+  );
+  const columns = gridOf(
+    points.map(({ waysRatio }) => waysRatio),
+    STEP.ways,
+  );
+  const below = HEIGHT - PLOT.bottom;
+  const shareOf = (value: number, grid: readonly number[]): number => {
+    const [first = 0, last = 1] = [grid[0], grid.at(-1)];
+    return (value - first) / (last - first);
+  };
+  const x = (ratio: number): number =>
+    round(PLOT.left + shareOf(ratio, columns) * (WIDTH - PLOT.left - PLOT.right));
+  const y = (within: number): number => round(below - shareOf(within, rows) * (below - PLOT.top));
+  const parts = [
+    ...rows.map(
+      (within) =>
+        `<line class="grid" x1="${PLOT.left}" x2="${WIDTH - PLOT.right}" y1="${y(within)}" y2="${y(within)}"/>` +
+        `<text class="soft" text-anchor="end" x="${PLOT.left - 8}" y="${y(within) + 4}">${Math.round(100 * within)} %</text>`,
+    ),
+    ...columns.map(
+      (ratio) =>
+        `<text class="soft" text-anchor="middle" x="${x(ratio)}" y="${below + 18}">${ratio.toFixed(1)}×</text>`,
+    ),
+    ...lines.map(({ points: own }, i) => {
+      const path = own.map(({ waysRatio, within }) => `${x(waysRatio)},${y(within)}`);
+      return `<path class="line${i}" d="M${path.join('L')}"/>`;
+    }),
+    ...lines.flatMap(({ points: own }, i) =>
+      own.map(
+        ({ risk, waysRatio, within }) =>
+          `<circle class="line${i}" fill="none" stroke-width="2" cx="${x(waysRatio)}" cy="${y(within)}" r="${risk === chosen ? 7 : 2}"/>` +
+          `<text class="soft" x="${x(waysRatio) + 6}" y="${Math.min(y(within) + 16, below - 3)}">${risk}</text>`,
+      ),
+    ),
+    ...lines.map(({ name }, i) => {
+      const [left, line] = [PLOT.left + i * 215, below + 48];
+      return `<path class="line${i}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">${escapeXml(name)}</text>`;
+    }),
+  ];
+  return svgPage({
+    width: WIDTH,
+    height: HEIGHT,
+    label: 'Share of choices that are fast enough against the ways that they take',
+    title: 'What a run that is too slow counts for, in caches',
+    subtitle:
+      'choices within 5 % of the full cache, by ways relative to the fewest that do; in use: the rings',
+    lines: Object.fromEntries(COLOURS.map((colours, i) => [`line${i}`, colours])),
+    parts,
+  });
+}
+
+/** The consecutive multiples of `step` that enclose all values. */
+function gridOf(values: readonly number[], step: number): number[] {
+  const first = Math.floor(Math.min(...values) / step);
+  const last = Math.max(first + 1, Math.ceil(Math.max(...values) / step));
+  return Array.from({ length: last - first + 1 }, (_, i) => (first + i) * step);
+}

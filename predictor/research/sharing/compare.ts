@@ -1,0 +1,145 @@
+/** Runs every policy on the same mixes of functions, and compares the results. Pure. */
+import type { FunctionCurve } from '../../curves/types.ts';
+import { type Metrics, metricsOf } from './metrics.ts';
+import { FSCHED } from './policies/fsched.ts';
+import { KPART } from './policies/kpart.ts';
+import { LFOC } from './policies/lfoc.ts';
+import { improve, ORACLE } from './policies/oracle.ts';
+import { asAsked, EQUAL, SHARED } from './policies/simple.ts';
+import { UCP } from './policies/ucp.ts';
+import type { Cache, Policy, Tenant } from './policy.ts';
+import type { Scenario } from './scenarios.ts';
+import { type Division, slowdownsOf } from './shared-cache.ts';
+import { ASKING } from './tenants.ts';
+
+/** The curves that a policy gets: none, predictions for unseen functions and sizes, or the true ones. */
+export type Knowledge = 'nothing' | 'predicted' | 'truth';
+
+interface Contestant {
+  readonly policy: Policy;
+  readonly knows: Knowledge;
+}
+
+const BY_CURVES = [FSCHED, UCP, KPART, LFOC];
+
+export const CONTESTANTS: readonly Contestant[] = [
+  ...[SHARED, EQUAL].map((policy) => ({ policy, knows: 'nothing' as const })),
+  ...ASKING.map(({ name }) => ({ policy: asAsked(name), knows: 'predicted' as const })),
+  ...BY_CURVES.map((policy) => ({ policy, knows: 'predicted' as const })),
+  ...BY_CURVES.map((policy) => ({ policy, knows: 'truth' as const })),
+];
+
+export interface Row extends Metrics {
+  readonly scenario: Scenario;
+  readonly policy: string;
+  readonly knows: Knowledge;
+  /** Throughput relative to UCP with the true curves, and half of its 95 % confidence interval over the mixes. */
+  readonly ofUcp: { readonly value: number; readonly spread: number };
+}
+
+export interface Told {
+  readonly truth: Tenant;
+  readonly predicted: Tenant;
+}
+
+/** @param mixes must not be empty */
+export function* compare(
+  scenario: Scenario,
+  mixes: readonly (readonly FunctionCurve[])[],
+  tell: (curve: FunctionCurve) => Told,
+  ways: number,
+): Generator<number, Row[]> {
+  const cache = { ways, classes: scenario.classes };
+  const found = new Map<
+    string,
+    { readonly of: Pick<Row, 'policy' | 'knows'>; readonly metrics: Metrics[] }
+  >();
+  const note = (of: Pick<Row, 'policy' | 'knows'>, metrics: Metrics): void => {
+    const key = `${of.policy} ${of.knows}`;
+    const known = found.get(key) ?? { of, metrics: [] };
+    known.metrics.push(metrics);
+    found.set(key, known);
+  };
+  for (const [done, mix] of mixes.entries()) {
+    const told = mix.map(tell);
+    const truth = told.map((each) => each.truth);
+    const workloads = truth.map(({ workload }) => workload);
+    const judge = (division: Division): Metrics =>
+      metricsOf(
+        slowdownsOf(workloads, division),
+        truth.map(({ maxSlowdown }) => maxSlowdown),
+      );
+    const divisions = CONTESTANTS.map(({ policy, knows }) => {
+      const tenants = knows === 'truth' ? truth : told.map((each) => each.predicted);
+      const division = divideAll(policy, tenants, scenario, cache);
+      assertSound(policy.name, division, scenario, cache);
+      note({ policy: policy.name, knows }, judge(division));
+      return division;
+    });
+    note({ policy: ORACLE, knows: 'truth' }, judge(improve(workloads, divisions, cache)));
+    yield done + 1;
+  }
+  const ucp = found.get(`${UCP.name} truth`)?.metrics ?? [];
+  return [...found.values()].map(({ of, metrics }) => ({
+    scenario,
+    ...of,
+    ...meanOf(metrics),
+    ofUcp: ratioOf(metrics, ucp),
+  }));
+}
+
+/** @throws Error for an invalid division, because all figures of a broken policy are meaningless */
+function assertSound(
+  name: string,
+  division: Division,
+  { functions, caches }: Scenario,
+  { ways }: Cache,
+): void {
+  for (let i = 0; i < caches; i += 1) {
+    const own = division.filter(({ cache = 0 }) => cache === i);
+    const lent = own.reduce((sum, each) => sum + each.ways, 0);
+    if (lent > ways || own.some((each) => each.ways < 1))
+      throw new Error(`${name} lends ${own.map((each) => each.ways).join(' + ')} of ${ways} ways`);
+  }
+  const members = division.flatMap((each) => each.members);
+  if (members.length !== functions || new Set(members).size !== functions)
+    throw new Error(`${name} puts ${functions} functions into classes as ${members.join(', ')}`);
+}
+
+function divideAll(
+  policy: Policy,
+  tenants: readonly Tenant[],
+  { functions, caches }: Scenario,
+  cache: Cache,
+): Division {
+  if (caches === 1) return policy.divide(tenants, cache);
+  const most = Math.ceil(functions / caches);
+  const placed =
+    policy.place?.(tenants, caches, most, cache) ??
+    Array.from({ length: caches }, (_, i) => [...tenants.keys()].filter((member) => member % caches === i));
+  return placed.flatMap((members, i) =>
+    policy
+      .divide(
+        members.map((member) => tenants[member] as Tenant),
+        cache,
+      )
+      .map((each) => ({ ...each, cache: i, members: each.members.map((member) => members[member] ?? 0) })),
+  );
+}
+
+function meanOf(metrics: readonly Metrics[]): Metrics {
+  const mean = (key: keyof Metrics): number =>
+    metrics.reduce((sum, each) => sum + each[key], 0) / metrics.length;
+  return { stp: mean('stp'), antt: mean('antt'), unfairness: mean('unfairness'), broken: mean('broken') };
+}
+
+function ratioOf(metrics: readonly Metrics[], reference: readonly Metrics[]): Row['ofUcp'] {
+  const all = metrics.reduce((sum, { stp }) => sum + stp, 0);
+  const value = all / reference.reduce((sum, { stp }) => sum + stp, 0);
+  const mean = all / value / metrics.length;
+  // The variance of a ratio of sums, by the delta method.
+  const variance =
+    metrics.reduce((sum, { stp }, i) => sum + (stp - value * (reference[i]?.stp ?? 0)) ** 2, 0) /
+    Math.max(1, metrics.length - 1);
+  return { value, spread: (1.96 * Math.sqrt(variance / metrics.length)) / mean };
+}

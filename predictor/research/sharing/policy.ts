@@ -1,0 +1,45 @@
+/**
+ * The interface of the policies that divide a cache.
+ *
+ *     tenant   a running function and its curves (unrelated to the cluster's tenants)
+ *     policy   assigns tenants to classes of service
+ */
+import type { Believed } from '../../sharing/utility-curve.ts';
+import { type Division, slowdownsOf } from './shared-cache.ts';
+import type { Workload } from './workload.ts';
+
+/** A policy's information about one function, either true or predicted. */
+export interface Tenant {
+  readonly workload: Workload;
+  readonly believed: Believed;
+  /** See `waitingShare`. */
+  readonly waiting: number;
+  /** The ways that other predictors request, by predictor name. */
+  readonly asked: ReadonlyMap<string, number>;
+  readonly maxSlowdown: number;
+}
+
+export interface Cache {
+  readonly ways: number;
+  /** The number of available classes of service. */
+  readonly classes: number;
+}
+
+export interface Policy {
+  readonly name: string;
+  divide(tenants: readonly Tenant[], cache: Cache): Division;
+  /** Assigns functions to caches, with at most `most` on each. @default round robin */
+  place?(
+    tenants: readonly Tenant[],
+    caches: number,
+    most: number,
+    cache: Cache,
+  ): readonly (readonly number[])[];
+}
+
+/** The total throughput of a division, estimated from the policy's own information. */
+export const throughputOf = (tenants: readonly Tenant[], division: Division): number =>
+  slowdownsOf(
+    tenants.map(({ workload }) => workload),
+    division,
+  ).reduce((sum, slowdown) => sum + 1 / slowdown, 0);
